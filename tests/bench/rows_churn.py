@@ -34,7 +34,7 @@ class AgingStore(means.Store):
         secret.write_text(os.urandom(32).hex())
         secret.chmod(0o600)
         self.clock = Clock(folder + "/clock")
-        self.clock.govern(self.master, *self.volumes)
+        self.clock.apply_to(self.master, *self.volumes)
         for server in (self.master, *self.volumes):
             server.argv += ["--secret", str(secret)]
 

@@ -10,7 +10,7 @@ from pathlib import Path
 
 import means
 from certificates import Authority
-from client_keys import keyed
+from client_keys import sse_c_headers
 from means import MIB, Failed, Server, free_port
 from rows import Row
 from waiting import wait_for
@@ -64,7 +64,7 @@ class Store:
 
     def cost(self, operation, file, encrypts):
         """Returns the seconds of CPU time per GiB."""
-        headers = [f"-H{name}: {value}" for name, value in keyed().items() if encrypts]
+        headers = [f"-H{name}: {value}" for name, value in sse_c_headers().items() if encrypts]
         before = cpu_seconds(self.server.pid)
         for _ in range(REPEATS[operation]):
             self.curl(*headers, *(["-T", str(file)] if operation == "put" else []), f"{self.url}/{encrypts}")

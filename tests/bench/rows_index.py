@@ -46,7 +46,7 @@ def slow_disk_row(b, stack):
     slow, fast = (new_store(b, stack, name, "--threads", "1", "--cache", "8M", volumes=1)
                   for name in ("index-slow", "index-fast"))
     disk = SlowIndex(os.path.join(slow.dir, "disk"))
-    disk.govern(slow.master)
+    disk.apply_to(slow.master)
     for store in slow, fast:
         store.fill(keys)
         load(store.start().url, "get", 1, keys=100, count=100, check="none")

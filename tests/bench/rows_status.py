@@ -28,7 +28,7 @@ class LargeStore(means.Store):
         for volume in self.volumes:
             volume.start()
 
-    def shows(self, below):
+    def wait_for_text(self, below):
         """Returns true if the status is complete, and has this many under-replicated keys."""
         status = json.loads(fetch("GET", self.url + "/admin/status").body)
         census, buckets = status["census"], status["buckets"]
@@ -40,7 +40,7 @@ class LargeStore(means.Store):
     def seconds_until(self, action, below):
         began = time.monotonic()
         action()
-        wait_for("the status is right", lambda: self.shows(below), within=600, every=0.1)
+        wait_for("the status is right", lambda: self.wait_for_text(below), within=600, every=0.1)
         return time.monotonic() - began
 
     def time_start(self):

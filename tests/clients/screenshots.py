@@ -91,7 +91,7 @@ class Screenshots(NetworkTest):
         self.browser.do("url", url=self.console.url)
         self.type("[name=access-key]", name)
         self.type("[name=secret-key]", secret_key + ENTER)
-        self.browser.shows("Sign out")
+        self.browser.wait_for_text("Sign out")
 
     def resize(self, height):
         self.browser.emulate("setDeviceMetricsOverride", width=WIDTH, height=height, deviceScaleFactor=1,
@@ -101,7 +101,7 @@ class Screenshots(NetworkTest):
         """Saves the whole page at the path, once it shows the words."""
         self.resize(100)
         self.browser.do("url", url=self.console.url + path)
-        self.browser.shows(words)
+        self.browser.wait_for_text(words)
         self.browser.value("document.documentElement.style.overflow = 'hidden'")
         self.resize(self.browser.value("document.documentElement.scrollHeight"))
         shot = self.browser.do("goog/cdp/execute", cmd="Page.captureScreenshot", params={})

@@ -13,7 +13,7 @@ import unittest
 
 from harness import BIN, SLOW, SMALL, Client, fetch, poll
 from stalling_relay import StallingRelay
-from tool_cases import BackupTest
+from numbered_backups import BackupTest
 
 ENTRY = 6  # bytes of an entry's lengths
 

@@ -9,7 +9,7 @@ import unittest
 
 from harness import BIN, SLOW, Raw, fetch, placement, poll, to_bytes
 from timing import racing
-from tool_cases import BackupTest
+from numbered_backups import BackupTest
 
 
 class WholeTest(BackupTest):

@@ -128,7 +128,7 @@ class LostLeader(FailoverTest):
                 self.await_metric(machine, overdue=1)
             self.assertIn("usb (nightly) is overdue", site.larder("offsite", "status", exit_status=1))
             with console_of(others[0]) as console:
-                console.shows("usb (nightly) is overdue")
+                console.wait_for_text("usb (nightly) is overdue")
 
         with self.subTest("the next copy ends the warning"):
             others[0].run_larder("rm", "photos/0")

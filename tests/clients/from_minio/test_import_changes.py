@@ -1,6 +1,6 @@
 """After seeded random changes to a real MinIO, one `larder import` catches up.
 
-`self.source` is MinIO, and `self.s3` is larder. give() sends a PUT to MinIO. run_import() checks the exit
+`self.source` is MinIO, and `self.s3` is larder. put_at_source() sends a PUT to MinIO. run_import() checks the exit
 status, and its other keywords are counts that the import's summary must show. `pick` chooses a random item.
 Set SEED and ROUNDS to try other changes.
 """
@@ -44,10 +44,10 @@ class Changes(ImportTest):
                            MINIO_KMS_SECRET_KEY="test:" + "A" * 43 + "=")
         # `quotas` records the quotas that the test has set in MinIO with mc.
         self.source, self.quotas = self.minio.s3, {}
-        self.master_url = self.store(*credentials(self), "--webhooks", targets_file(app=Receiver(self)),
-                                     volume_options=["--encrypted-disks"], account=ROOT, volumes=1).url
+        self.master_url = self.start_s3_store(*credentials(self), "--webhooks", targets_file(app=Receiver(self)),
+                                              volume_options=["--encrypted-disks"], account=ROOT, volumes=1).url
         for bucket in BUCKETS:
-            self.give(bucket, b"", WITH_LOCK if bucket == "/vault" else None)
+            self.put_at_source(bucket, b"", WITH_LOCK if bucket == "/vault" else None)
 
     def attempt(self, path, body, headers=None, **query):
         """MinIO refuses some random changes, such as a shorter compliance lock."""
@@ -102,22 +102,22 @@ class Changes(ImportTest):
             self.minio.mc("quota", *command, "store" + bucket)
         elif name == "versioning":
             status = f"<Status>{'Suspended' if removes else 'Enabled'}</Status>"
-            self.give("/history", f"<VersioningConfiguration>{status}</VersioningConfiguration>".encode(),
-                      versioning="")
+            self.put_at_source("/history", f"<VersioningConfiguration>{status}</VersioningConfiguration>".encode(),
+                               versioning="")
         elif name == "object_lock":
             rule = re.sub(b"<Rule>.*</Rule>", b"", DEFAULT_RETENTION) if removes else DEFAULT_RETENTION
-            self.give("/vault", rule.replace(b"9", b"%d" % number), object_lock="")
+            self.put_at_source("/vault", rule.replace(b"9", b"%d" % number), object_lock="")
         elif name == "notification":
             event = pick(["ObjectCreated", "ObjectRemoved"])
             rule = "" if removes else (f"<QueueConfiguration><Id>1</Id><Event>s3:{event}:*</Event>"
                                        "<Queue>arn:minio:sqs::app:webhook</Queue></QueueConfiguration>")
-            self.give(bucket, f"<NotificationConfiguration>{rule}</NotificationConfiguration>".encode(),
-                      notification="")
+            self.put_at_source(bucket, f"<NotificationConfiguration>{rule}</NotificationConfiguration>".encode(),
+                               notification="")
         elif removes:
             self.expect(self.source.delete(bucket, **{name: ""}), 200, 204)
         else:
             public = statement("Allow", "GetObject", f"{bucket[1:]}/{pick('abde')}*", Principal="*")
-            self.give(bucket, {
+            self.put_at_source(bucket, {
                 "tagging": tagging(b"%d" % number),
                 "policy": json.dumps(policy(public)).encode(),
                 "lifecycle": b"<LifecycleConfiguration><Rule><ID>1</ID><Status>Enabled</Status><Filter/>"
@@ -160,8 +160,8 @@ class Changes(ImportTest):
         """larder's bucket already has an untranslated copy of a policy that denies everything to everyone."""
         deny = statement("Deny", "*", Principal="*", Resource=["arn:aws:s3:::plain", "arn:aws:s3:::plain/*"])
         document = json.dumps(policy(deny)).encode()
-        self.give("/plain/key", b"x")
-        self.give("/plain", document, policy="")
+        self.put_at_source("/plain/key", b"x")
+        self.put_at_source("/plain", document, policy="")
         self.ok(self.s3.put("/plain"))
         self.expect(self.s3.put("/plain", document, policy=""), 200, 204)
         self.expect(self.s3.get("/plain"), 403)
@@ -171,10 +171,10 @@ class Changes(ImportTest):
 
     def test_versions_on_several_pages(self):
         """A page has 1000 versions, and the locked one comes last. 26 of the 1032 versions are current."""
-        self.give("/vault/z z", b"locked", LOCK)
+        self.put_at_source("/vault/z z", b"locked", LOCK)
         with ThreadPoolExecutor(4) as pool:
-            list(pool.map(lambda n: self.give(f"/vault/k +%{n % 25}", b"x"), range(1030)))
-        self.give("/vault/z z", b"current")
+            list(pool.map(lambda n: self.put_at_source(f"/vault/k +%{n % 25}", b"x"), range(1030)))
+        self.put_at_source("/vault/z z", b"current")
         self.assertRegex(self.run_import("vault", status=1, copied=26),
                          r"vault: 1006 older versions .*, 1 of them still locked\n")
 
@@ -183,7 +183,7 @@ class Changes(ImportTest):
         self.minio.mc("admin", "user", "add", "store", "app", "secret-of-app")
         self.minio.mc("admin", "policy", "create", "store", "app", access.file_with(json.dumps(document)))
         self.minio.mc("admin", "policy", "attach", "store", "app", "--user", "app")
-        self.give("/plain", tagging(b"x"), tagging="")
+        self.put_at_source("/plain", tagging(b"x"), tagging="")
         self.source = S3(self.source.port, ("app", "secret-of-app"))
         output = self.run_import(*self.minio.import_options, status=1)
         self.assertEqual(sorted(re.findall(r"import /(\w+)/: it is on MinIO's drives", output)),

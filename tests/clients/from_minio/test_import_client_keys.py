@@ -1,6 +1,6 @@
 """`larder import` recognizes the objects that a real MinIO has encrypted with a client's key.
 
-`self.source` is MinIO, and `self.s3` is larder. give() sends a PUT to MinIO. run_import() checks the exit
+`self.source` is MinIO, and `self.s3` is larder. put_at_source() sends a PUT to MinIO. run_import() checks the exit
 status, and its other keywords are counts that the import's summary must show. Only the plain object can be
 copied.
 """
@@ -17,9 +17,9 @@ from real_minio import Minio
 class ClientKeys(ImportTest):
     def test_encrypted_objects_are_named(self):
         minio, authority = Minio(self), Authority()
-        self.source, self.master_url = minio.s3, self.store(volumes=1).url
-        self.give("/data")
-        self.give("/data/plain", b"plain")
+        self.source, self.master_url = minio.s3, self.start_s3_store(volumes=1).url
+        self.put_at_source("/data")
+        self.put_at_source("/data/plain", b"plain")
         minio.restart_with_tls(authority)
         sizes = {"empty": 0, "small": 100, "large": 20 << 20}
         for name, size in sizes.items():

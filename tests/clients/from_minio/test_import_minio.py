@@ -1,6 +1,6 @@
 """`larder import` from a real MinIO, and the procedure in larder-migration(7).
 
-`self.source` is MinIO, and `self.s3` is larder. give() sends a PUT to MinIO. run_import() checks the exit
+`self.source` is MinIO, and `self.s3` is larder. put_at_source() sends a PUT to MinIO. run_import() checks the exit
 status, and its other keywords are counts that the import's summary must show. assert_arrived() compares
 objects in both stores.
 
@@ -43,10 +43,10 @@ class FromMinio(ImportTest):
     def start(self, *options, **variables):
         self.minio = Minio(self, **variables)
         self.source = self.minio.s3
-        self.larder = self.store(*credentials(self), *options, account=ROOT, volumes=1)
+        self.larder = self.start_s3_store(*credentials(self), *options, account=ROOT, volumes=1)
         self.master_url = self.larder.url
         self.drive_options = []
-        self.give("/photos")
+        self.put_at_source("/photos")
 
     def start_import(self, *args, **how):
         """Adds `self.drive_options` to every import, including those of run_import()."""
@@ -61,7 +61,7 @@ class FromMinio(ImportTest):
 
     def test_hidden_objects(self):
         self.start()
-        self.give("/empty")
+        self.put_at_source("/empty")
         self.check_hidden_objects()
 
     def test_hidden_objects_with_minio_data(self):
@@ -72,17 +72,17 @@ class FromMinio(ImportTest):
     def test_a_search_that_fails_silently(self):
         """The hidden name has a backslash, which the search's pattern for objects misses."""
         self.start()
-        self.give("/vault", b"", WITH_LOCK)
+        self.put_at_source("/vault", b"", WITH_LOCK)
         for key in "/vault/a/b\\", "/vault/a":
-            self.give(key, b"x")
+            self.put_at_source(key, b"x")
         self.expect(self.source.delete("/vault/a"), 204)
         self.assert_import_fails([], "--minio-data DIR", copied=0)
         self.assertIn("may be locked", self.run_import(*self.minio.import_options, status=1, copied=1))
 
     def test_a_damaged_search(self):
         self.start()
-        self.give("/photos/a/b", PART[:50000])
-        self.give("/photos/a", b"x")
+        self.put_at_source("/photos/a/b", PART[:50000])
+        self.put_at_source("/photos/a", b"x")
         # The encrypted response has a header of 33 bytes, and fragments of 16 KiB with a tag of 16 bytes.
         one_fragment = 33 + 16400
         for damage in lambda body: body[:one_fragment], lambda body: body[:-1], lambda body: body[::-1]:
@@ -96,7 +96,7 @@ class FromMinio(ImportTest):
             return body.replace(b">false<", b">true <") if "versions=" in line else body
 
         self.start()
-        self.give("/vault", b"", WITH_LOCK)
+        self.put_at_source("/vault", b"", WITH_LOCK)
         lines = []
         self.assert_import_fails([], "too large", url=self.relay(never_end))
         # inspect-data calls the bucket `volume`, so no search was sent for it.
@@ -105,7 +105,7 @@ class FromMinio(ImportTest):
     def test_a_key_that_may_not_search(self):
         self.start()
         for key in "/photos/a/b", "/photos/a":
-            self.give(key, b"x")
+            self.put_at_source(key, b"x")
         self.run_import(copied=2)
         self.minio.mc("admin", "user", "add", "store", "plain", "secret-of-plain")
         self.minio.mc("admin", "policy", "attach", "store", "readwrite", "--user", "plain")
@@ -116,10 +116,10 @@ class FromMinio(ImportTest):
 
     def test_two_erasure_sets_and_an_offline_drive(self):
         self.start(drives=8, MINIO_CI_CD="on", MINIO_ERASURE_SET_DRIVE_COUNT="4")
-        self.give("/single")
+        self.put_at_source("/single")
         keys = [*(f"/photos/a/{number}" for number in range(8)), "/photos/a", "/single/a"]
         for key in keys:
-            self.give(key, b"x")
+            self.put_at_source(key, b"x")
         drive = pathlib.Path(self.minio.drives[0])
         drive.rename(drive.with_name("removed"))
         # A file in place of its directory keeps the drive offline.
@@ -133,12 +133,12 @@ class FromMinio(ImportTest):
         patterns = "x[", "x[1]", "**", "x?", "x\\y", "x\\y/z\\z/z"
         keys = ["/photos/a/" + name for name in (*ODD_KEYS, *patterns, "b/c/d", "b", "c/xl.meta")]
         for key in keys:
-            self.give(key, b"" if key.endswith("/") else key.encode(), HEADERS)
+            self.put_at_source(key, b"" if key.endswith("/") else key.encode(), HEADERS)
         self.give_parts("/photos/a/parts", [PART, PART], HEADERS)
-        self.give("/photos/a", b"x")
-        self.give("/vault", b"", WITH_LOCK)
+        self.put_at_source("/photos/a", b"x")
+        self.put_at_source("/vault", b"", WITH_LOCK)
         for key in "/vault/a/locked", "/vault/a/deleted", "/vault/a":
-            self.give(key, b"x", LOCK)
+            self.put_at_source(key, b"x", LOCK)
         for key in "/vault/a/deleted", "/vault/a":
             self.expect(self.source.delete(key), 204)
         keys += ["/photos/a/parts", "/vault/a/locked", "/photos/a"]
@@ -150,7 +150,7 @@ class FromMinio(ImportTest):
         self.run_import("--dry-run", to_copy=len(keys))
         self.assertNotIn("skipped", self.run_import(copied=len(keys)))
         self.assert_arrived(*keys)
-        self.give("/photos/a/b/c/d", b"new")
+        self.put_at_source("/photos/a/b/c/d", b"new")
         self.expect(self.source.delete(keys[0]), 204)
         self.run_import("--delete", copied=1, deleted=1)
         self.assert_arrived(*keys[1:])
@@ -159,7 +159,7 @@ class FromMinio(ImportTest):
         self.start(drives=4, MINIO_CI_CD="on")  # The variable allows drives on the root file system.
         drives, keys = self.minio.drives, ["/photos/a/b", "/photos/a/c", "/photos/a"]
         for key in keys:
-            self.give(key, b"x")
+            self.put_at_source(key, b"x")
         # The first drive lacks one hidden object, and has the remains of an object that does not exist.
         shutil.rmtree(drives[0] + keys[0])
         shutil.copytree(drives[0] + keys[1], drives[0] + "/photos/a/leftover")
@@ -171,7 +171,7 @@ class FromMinio(ImportTest):
 
     def test_wrong_drives(self):
         self.start()
-        self.give("/photos/a", b"x")
+        self.put_at_source("/photos/a", b"x")
         other = pathlib.Path(self.minio.dir, "other")
         (other / ".minio.sys").mkdir(parents=True)
         self.assert_import_fails([str(other)], "directories of 'minio server'")
@@ -198,17 +198,17 @@ class FromMinio(ImportTest):
         )
         keys = ["/photos/" + name for name in (*ODD_KEYS, "cat", "cat/", "dog/small")]
         for key in keys:
-            self.give(key, b"" if key.endswith("/") else key.encode(), HEADERS)
+            self.put_at_source(key, b"" if key.endswith("/") else key.encode(), HEADERS)
         self.give_parts("/photos/parts", [PART + b"x", PART, b"end"], HEADERS)
         for kind in ("AES256", "aws:kms"):
-            self.give("/photos/" + kind, b"secret", {"x-amz-server-side-encryption": kind})
-        self.give("/vault", b"", WITH_LOCK)
-        self.give("/vault/free", b"x")
-        self.give("/vault/locked", b"x", LOCK)
-        self.give("/vault", DEFAULT_RETENTION, object_lock="")
+            self.put_at_source("/photos/" + kind, b"secret", {"x-amz-server-side-encryption": kind})
+        self.put_at_source("/vault", b"", WITH_LOCK)
+        self.put_at_source("/vault/free", b"x")
+        self.put_at_source("/vault/locked", b"x", LOCK)
+        self.put_at_source("/vault", DEFAULT_RETENTION, object_lock="")
         policy = policy_text(for_everyone("Allow", "s3:*", "vault/*"),
                              for_everyone("Deny", "s3:PutObject", "vault/l*"))
-        self.give("/vault", policy.encode(), policy="")
+        self.put_at_source("/vault", policy.encode(), policy="")
         keys += ["/photos/parts", "/photos/AES256", "/photos/aws:kms", "/vault/free", "/vault/locked"]
         for command in (
             "anonymous set download store/photos",
@@ -248,7 +248,7 @@ class FromMinio(ImportTest):
         self.assertEqual(text(self.s3.get("/vault", object_lock=""), "Rule/DefaultRetention/Days"), "9")
 
         # A second run copies the changes, and deletes neither a hidden key nor one that MinIO cannot have.
-        self.give("/photos/dog", b"This hides dog/small from the listing.")
+        self.put_at_source("/photos/dog", b"This hides dog/small from the listing.")
         self.minio.mc("tag", "set", "store/vault/free", "new=tag")
         self.ok(self.s3.put("/photos//cat", b"MinIO cannot have this key"))
         output = self.run_import("--delete", copied=1, updated=1, unchanged=len(keys) - 1, deleted=0)
@@ -264,8 +264,8 @@ class FromMinio(ImportTest):
     def test_refusals(self):
         """The import refuses MinIO itself as its target, and an access key that cannot read the locks."""
         self.start()
-        self.give("/vault", b"", WITH_LOCK)
-        self.give("/vault/locked", b"x", LOCK)
+        self.put_at_source("/vault", b"", WITH_LOCK)
+        self.put_at_source("/vault/locked", b"x", LOCK)
         self.minio.mc("admin", "user", "add", "store", *ROOT)
         policy = policy_text({"Effect": "Allow", "Resource": "arn:aws:s3:::*",
                               "Action": ["s3:List*", "s3:GetBucket*", "s3:GetObject"]})
@@ -284,9 +284,9 @@ class FromMinio(ImportTest):
         self.start()
         keys = ["/photos/%03d" % number for number in range(60)]
         with ThreadPoolExecutor(4) as pool:
-            list(pool.map(lambda key: self.give(key, PART if key.endswith("05") else key.encode()), keys))
+            list(pool.map(lambda key: self.put_at_source(key, PART if key.endswith("05") else key.encode()), keys))
         policy = policy_text(for_everyone("Deny", "s3:PutObject", "photos/*"))
-        self.give("/photos", policy.encode(), policy="")
+        self.put_at_source("/photos", policy.encode(), policy="")
 
         # The first round kills the import itself.
         for victim in (None, self.minio, self.larder.master):
@@ -311,8 +311,8 @@ class FromMinio(ImportTest):
     def test_the_manual(self):
         secret = access.file_with("a-cluster-secret-only-for-this-test")
         self.start("--secret", secret)
-        self.give("/photos/cat/hidden", b"purr")
-        self.give("/photos/cat", b"meow")
+        self.put_at_source("/photos/cat/hidden", b"purr")
+        self.put_at_source("/photos/cat", b"meow")
         users = {"readonly": (200, 403), "writeonly": (403, 200), "readwrite": (200, 200)}
         for name in users:
             self.minio.mc("admin", "user", "add", "store", name, "secret-of-" + name)

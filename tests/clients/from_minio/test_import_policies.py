@@ -4,7 +4,7 @@ Release 1.3.0 copied bucket policies verbatim, although some mean something else
 translates them. It replaces a policy that is still the verbatim copy, and keeps any other unless it gets
 --replace-settings.
 
-`self.source` is MinIO, and `self.s3` is larder. give() sends a PUT to MinIO. run_import() checks the exit
+`self.source` is MinIO, and `self.s3` is larder. put_at_source() sends a PUT to MinIO. run_import() checks the exit
 status, and its other keywords are counts that the import's summary must show.
 """
 
@@ -37,14 +37,14 @@ class Policies(ImportTest):
     def setUp(self):
         self.minio = Minio(self)
         self.source = self.minio.s3
-        self.master_url = self.store(*credentials(self), account=ROOT, volumes=1).url
+        self.master_url = self.start_s3_store(*credentials(self), account=ROOT, volumes=1).url
         self.anonymous = S3(self.s3.port)
 
     def give_bucket(self, name, *statements):
-        self.give("/" + name)
-        self.give(f"/{name}/key", b"v")
+        self.put_at_source("/" + name)
+        self.put_at_source(f"/{name}/key", b"v")
         if statements:
-            self.give("/" + name, document(*statements), policy="")
+            self.put_at_source("/" + name, document(*statements), policy="")
 
     def import_earlier(self):
         """Imports everything with release 1.3.0."""
@@ -57,7 +57,7 @@ class Policies(ImportTest):
 
     def test_the_summary_names_refused_locks(self):
         self.expect(self.source.put("/vault", b"", {"x-amz-bucket-object-lock-enabled": "true"}), 200)
-        self.give("/vault", document(for_all("Allow", "PutObject", "vault/*")), policy="")
+        self.put_at_source("/vault", document(for_all("Allow", "PutObject", "vault/*")), policy="")
         self.run_import()
         self.assertIn("vault: anonymous requests that set a lock",
                       self.run_import(POLICIES_ONLY, unchanged=1))
@@ -65,7 +65,7 @@ class Policies(ImportTest):
     def test_mc_closes_a_translated_policy(self):
         self.give_bucket("site", for_all("Allow", "GetObject", "site/*"),
                          for_all("Deny", "GetObject", "site/private"))
-        self.give("/site/private", b"secret")
+        self.put_at_source("/site/private", b"secret")
         self.run_import()
         strangers = S3(self.source.port), self.anonymous, S3(self.s3.port, ANN)
         for stranger in strangers:
@@ -81,8 +81,8 @@ class Policies(ImportTest):
     def test_a_store_that_is_in_use(self):
         self.give_bucket("site", for_all("Allow", "GetObject GetObjectVersion", "site/*"),
                          for_all("Deny", "GetObject", "site/private"))
-        self.give("/site", VERSIONING, versioning="")
-        self.give("/site/private", b"secret")
+        self.put_at_source("/site", VERSIONING, versioning="")
+        self.put_at_source("/site/private", b"secret")
         self.give_bucket("locked", for_all("Deny", "*", "locked/*"))
         self.give_bucket("named", statement("Allow", "GetObject", "named/*", Principal={"AWS": ["ann"]}))
         for name in "closed", "edited", "gone":
@@ -103,8 +103,8 @@ class Policies(ImportTest):
             self.expect(self.s3.put("/" + name, document(for_all("Allow", "GetObject", name + "/public/*")),
                                     policy=""), 204)
         self.expect(self.s3.put("/own", tagging(b"ours"), tagging=""), 200, 204)
-        self.give("/site/key", b"newer")
-        self.give("/plain", EXPIRY, lifecycle="")
+        self.put_at_source("/site/key", b"newer")
+        self.put_at_source("/plain", EXPIRY, lifecycle="")
         kept, replaced = ("/closed", "/edited", "/own"), ("/site", "/locked", "/named")
         before, versions = {name: self.policy_of(name) for name in kept + replaced}, self.versions("/site")
 
@@ -174,8 +174,8 @@ class Policies(ImportTest):
         self.run_import(POLICIES_ONLY, not_checked=0)
 
     def test_it_names_the_same_differences_as_a_full_import(self):
-        self.give("/vault", b"", WITH_LOCK)
-        self.give("/vault", document(for_all("Allow", "PutObject", "vault/*")), policy="")
+        self.put_at_source("/vault", b"", WITH_LOCK)
+        self.put_at_source("/vault", document(for_all("Allow", "PutObject", "vault/*")), policy="")
         self.import_earlier()
         full, only = ({line for line in self.run_import(*options).splitlines() if " vault: anonymous" in line}
                       for options in (("--dry-run", *self.minio.import_options), (POLICIES_ONLY,)))

@@ -10,7 +10,7 @@ import re
 import zlib
 from urllib.parse import parse_qsl
 
-from client_keys import blocking, keyed
+from client_keys import encryption_that_blocks, sse_c_headers
 from client_store import CA, KEY, REGION, SECRET, ClientTest, KeyedStore
 from harness import ROOT, Raw
 from locks import EARLY, HOLD, MODE, UNTIL, configuration, versioning
@@ -42,9 +42,9 @@ SINGLE = {
     "tagging-directive": "REPLACE", "te": "append-md5",
     "transition-default-minimum-object-size": "varies_by_storage_class", "user-agent": "sdk"}
 HEADERS = {name: {"x-amz-" + name: value} for name, value in SINGLE.items()} | {
-    "key": keyed(),
-    "copy-source-key": keyed(source=True),
-    "both-keys": keyed() | keyed(source=True),
+    "key": sse_c_headers(),
+    "copy-source-key": sse_c_headers(source=True),
+    "both-keys": sse_c_headers() | sse_c_headers(source=True),
     "kms": {SSE: "aws:kms", SSE + "-aws-kms-key-id": "id", SSE + "-context": b64(b"{}")},
     "retention": {MODE: "GOVERNANCE", UNTIL: EARLY},
     "hold": {HOLD: "ON"},
@@ -101,7 +101,7 @@ BODIES = {
     "PutObjectRetention": b"<Retention><Mode>GOVERNANCE</Mode><RetainUntilDate>%s</RetainUntilDate>"
                           b"</Retention>" % EARLY.encode(),
     "PutObjectLockConfiguration": configuration(), "PutBucketVersioning": versioning("Enabled"),
-    "PutBucketEncryption": blocking(b"NONE"), "PutBucketLogging": b"<BucketLoggingStatus/>",
+    "PutBucketEncryption": encryption_that_blocks(b"NONE"), "PutBucketLogging": b"<BucketLoggingStatus/>",
     "PutBucketNotificationConfiguration": b"<NotificationConfiguration/>",
     "PutBucketPolicy": policy(statement("s3:GetObject", "arn:aws:s3:::{bucket}/a", Principal="*")).encode(),
     "PutBucketCors": b"<CORSConfiguration><CORSRule><AllowedOrigin>*</AllowedOrigin>"
@@ -158,7 +158,7 @@ class Client(S3):
 
     def prepare_upload(self, name, path, headers):
         """Returns the query and the body. The upload gets the key and the lock that the request repeats."""
-        repeated = {header: headers[header] for header in (*keyed(), MODE, UNTIL, HOLD) if header in headers}
+        repeated = {header: headers[header] for header in (*sse_c_headers(), MODE, UNTIL, HOLD) if header in headers}
         query = {"uploadId": text(self.prepare("POST", path, b"", repeated, uploads=""), "UploadId")}
         if name.startswith("UploadPart"):
             query["partNumber"] = 1
@@ -210,7 +210,7 @@ class KnownHeaders(ClientTest):
         client = self.connect(int(self.cluster.s3_address.rpartition(":")[2]), (KEY, SECRET))
         # Wait until the store accepts objects with a client's encryption key.
         client.prepare("PUT", "/probe")
-        wait_for("the store accepts keys", lambda: client.put("/probe/k", b"", keyed()).status == 200)
+        wait_for("the store accepts keys", lambda: client.put("/probe/k", b"", sse_c_headers()).status == 200)
         return client
 
     def connect_to_minio(self):

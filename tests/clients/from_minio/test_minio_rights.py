@@ -25,7 +25,7 @@ from importing import tagging
 from real_minio import Minio, seeds
 from s3 import S3, b64, endpoint_of
 from s3_stores import ROOT
-from sessions import Session, ask
+from sessions import Session, assume_role
 
 ADMIN = "/minio/admin/v3/"
 WITH_LOCK = {"x-amz-bucket-object-lock-enabled": "true"}
@@ -366,7 +366,7 @@ class Rights(ImportsUsers, ClusterTest):
         """The senders are the user, its service accounts `job` and `narrow`, and a session if it gets one.
         Only `narrow` has a policy of its own."""
         clients = {kind: S3(root.port, (f"{kind}-{bucket}", SECRET)) for kind in ("user", "job", "narrow")}
-        issued = ask(clients["user"], Version="2011-06-15")
+        issued = assume_role(clients["user"], Version="2011-06-15")
         if issued.status == 200:
             clients["session"] = Session.of(clients["user"], Version="2011-06-15")
         return collections.defaultdict(bool, self.verdicts(root, bucket, send_without_sharing, clients))

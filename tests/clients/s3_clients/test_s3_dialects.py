@@ -12,7 +12,7 @@ from client_store import KEY, MIB, SECRET, VENV, ClientTest, random_bytes
 from command_runner import FAILURE
 from prerequisites import seconds_of
 from s3 import S3, text
-from sessions import Session, ask, policy, statement
+from sessions import Session, assume_role, policy, statement
 
 import minio  # `client_store` puts it on the path.
 from minio.commonconfig import SnowballObject
@@ -137,7 +137,7 @@ class Dialects(ClientTest):
         self.assertEqual(response["PackedPolicySize"], 50)  # The policy has 1,024 of the allowed 2,048 bytes.
 
         # A refused AssumeRole gets the error document of STS, and not that of S3.
-        refusal = self.expect(ask(self.raw, PolicyArns="x"), 400)
+        refusal = self.expect(assume_role(self.raw, PolicyArns="x"), 400)
         self.assertEqual(ElementTree.fromstring(refusal.body).tag,
                          "{https://sts.amazonaws.com/doc/2011-06-15/}ErrorResponse")
         self.assertEqual(text(refusal, "Error/Type"), "Sender")

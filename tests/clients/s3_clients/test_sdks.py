@@ -17,7 +17,7 @@ import shutil
 import tempfile
 from urllib.parse import quote
 
-from client_keys import keyed
+from client_keys import sse_c_headers
 from client_store import MIB, REGION, VENV, random_bytes
 from command_runner import run_command
 from namespaces import NetworkTest, ip
@@ -98,16 +98,16 @@ class SdkCases:
         self.trust(machine.settings["tls-ca"])
         s3, data = machine.s3(), LARGE[:17 * MIB]
         self.expect(s3.put("/bucket"), 200)
-        wait_for("the store accepts keys", lambda: s3.put("/bucket/probe", b"", keyed()).status == 200)
+        wait_for("the store accepts keys", lambda: s3.put("/bucket/probe", b"", sse_c_headers()).status == 200)
         (self.home / "small").write_bytes(SMALL)
         (self.home / "large").write_bytes(data)
 
-        # keyed() returns the three headers of SSE-C: the algorithm, the key and its MD5.
-        _, key, key_md5 = keyed().values()
+        # sse_c_headers() returns the three headers of SSE-C: the algorithm, the key and its MD5.
+        _, key, key_md5 = sse_c_headers().values()
         self.run_with_sdk(*self.command, machine.settings["s3"], REGION, *ROOT, key, key_md5)
 
         for name in self.ENCRYPTED:
-            response = self.expect(s3.get("/bucket/" + name, keyed()), 200)
+            response = self.expect(s3.get("/bucket/" + name, sse_c_headers()), 200)
             self.assertTrue(response.body == data, name + " differs")
             self.assertIn("-", response.headers["etag"], name + " was not a multipart upload")
 

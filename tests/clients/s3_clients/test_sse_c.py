@@ -1,6 +1,6 @@
 """boto3, aws, rclone and mc encrypt with their own key (SSE-C), over TLS and with their default settings.
 
-KEY and OTHER_KEY are encryption keys, and keyed() returns the headers that send KEY. A KeyedStore is a store
+KEY and OTHER_KEY are encryption keys, and sse_c_headers() returns the headers that send KEY. A KeyedStore is a store
 whose master has --client-keys.
 """
 import io
@@ -8,7 +8,7 @@ import os
 import pathlib
 import re
 
-from client_keys import KEY, OTHER_KEY, keyed
+from client_keys import KEY, OTHER_KEY, sse_c_headers
 from client_store import CA, MIB, ClientTest, KeyedStore, random_bytes
 from harness import ROOT
 from waiting import wait_for
@@ -22,7 +22,7 @@ def key_arguments(key=KEY, prefix=""):
 
 
 def curl_headers():
-    return [word for header in keyed().items() for word in ("-H", "%s: %s" % header)]
+    return [word for header in sse_c_headers().items() for word in ("-H", "%s: %s" % header)]
 
 
 class Clients(ClientTest):
@@ -58,8 +58,8 @@ class Clients(ClientTest):
 
     def test_presigned_urls_and_forms(self):
         for s3 in self.s3, self.cluster.boto3():  # By default, boto3 presigns with Signature Version 2.
-            conditions = [dict([field]) for field in keyed().items()]
-            form = s3.generate_presigned_post(self.bucket, "form", keyed(), conditions)
+            conditions = [dict([field]) for field in sse_c_headers().items()]
+            form = s3.generate_presigned_post(self.bucket, "form", sse_c_headers(), conditions)
             fields = [word for field in form["fields"].items() for word in ("--form-string", "%s=%s" % field)]
             self.expect(self.curl_url(form["url"], *fields, "-F", "file=text"), 204)
             response = self.curl_url(self.presign(s3, "get_object", "form"), *curl_headers())

@@ -4,7 +4,7 @@ The tests of people use Chromium, and those of workloads use boto3 and aws. The 
 the console is not, so the browser sees two sites.
 
 In the console, "Sign out" shows that somebody is signed in, and only an administrator sees "Overview" and
-"Repair now". `header button` is the button that signs out. element(), click() and shows() wait until the page
+"Repair now". `header button` is the button that signs out. element(), click() and wait_for_text() wait until the page
 has what they name.
 """
 import contextlib
@@ -161,7 +161,7 @@ class PeopleTest(SiteTest, BrowserCase):
         self.press_the_button(url)
         self.enter_password(person)
         self.click("[value=consent] + button")
-        self.browser.shows(then)
+        self.browser.wait_for_text(then)
 
     def pause_at_the_provider(self, person):
         """Signs on, but returns the callback's URL instead of following it."""
@@ -175,7 +175,7 @@ class PeopleTest(SiteTest, BrowserCase):
         self.element("#back")
         self.browser.value("back.href = " + json.dumps(callback))
         self.click("#back")
-        self.browser.shows(then)
+        self.browser.wait_for_text(then)
 
     def expect_signed_out(self):
         self.open(self.console.url + "/keys")
@@ -185,10 +185,10 @@ class PeopleTest(SiteTest, BrowserCase):
         path = pathlib.Path(self.home, name)
         path.write_text("uploaded")
         self.open(url + "/keys?prefix=/photos/")
-        self.browser.shows("cat.txt")
+        self.browser.wait_for_text("cat.txt")
         self.element("body.uploads")  # The page's script sets this class when it is ready.
         self.type("#picker", str(path))
-        self.browser.shows("1 uploaded")
+        self.browser.wait_for_text("1 uploaded")
         self.assertEqual(self.expect(self.site.request("GET", "/photos/" + name), 200).body, b"uploaded")
 
     def test_a_group_from_userinfo_gives_its_policy(self):
@@ -198,18 +198,18 @@ class PeopleTest(SiteTest, BrowserCase):
         self.assertNotIn("Overview", self.page_text())
         self.upload(self.console.url, "dog.txt")
         self.open(self.console.url + "/keys?prefix=/payroll/")
-        self.browser.shows("Sign out")
+        self.browser.wait_for_text("Sign out")
         self.assertNotIn("salaries", self.page_text())
 
         self.site.store.run_larder("key", "end-sessions")
         self.expect_signed_out()
         self.click("#sign-on")  # The provider still knows the person, so it shows no page.
-        self.browser.shows("Sign out")
+        self.browser.wait_for_text("Sign out")
 
     def test_the_settings_for_aws_and_rclone_work_as_printed(self):
         self.sign_on("ann", "Sign out")
         self.browser.choose("My access key")
-        self.browser.shows("Your temporary access key")
+        self.browser.wait_for_text("Your temporary access key")
         self.element("body.scripted")  # The page's script sets this class.
         pathlib.Path(self.home, "note").write_text("mine")
 
@@ -238,7 +238,7 @@ class PeopleTest(SiteTest, BrowserCase):
         """bob's group is the value of --oidc-admin, so he administers the store, but not its access keys."""
         self.sign_on("bob", "Repair now")
         self.open(self.console.url + "/keys?prefix=/payroll/")
-        self.browser.shows("salaries.txt")
+        self.browser.wait_for_text("salaries.txt")
         self.assertNotIn("Access keys", self.page_text())
 
     def test_another_person_signs_in_after_a_sign_out(self):
@@ -249,7 +249,7 @@ class PeopleTest(SiteTest, BrowserCase):
         self.assertNotIn("Overview", self.page_text())
         self.site.store.run_larder("key", "end-sessions")
         self.press_the_button()  # Nobody has signed out since, so the provider shows no page.
-        self.browser.shows("Sign out")
+        self.browser.wait_for_text("Sign out")
 
     def test_a_person_without_a_grant_sees_the_claims(self):
         """The group `readwrite` has the name of a policy, but --oidc-policies does not list it."""
@@ -261,7 +261,7 @@ class PeopleTest(SiteTest, BrowserCase):
     def test_a_person_cancels_at_the_provider(self):
         self.press_the_button()
         self.click("[href$=abort]")
-        self.browser.shows("access_denied")
+        self.browser.wait_for_text("access_denied")
         self.expect_signed_out()
 
     def test_a_callback_with_a_wrong_state_is_refused(self):
@@ -269,7 +269,7 @@ class PeopleTest(SiteTest, BrowserCase):
         self.return_to(re.sub(r"state=\w+", "state=" + "0" * 64, callback), "the state does not match")
         self.expect_signed_out()
         self.open(callback)  # Only the state was wrong.
-        self.browser.shows("Sign out")
+        self.browser.wait_for_text("Sign out")
 
     def test_a_callback_from_another_browser_is_refused(self):
         callback = self.pause_at_the_provider("ann")
@@ -283,7 +283,7 @@ class PeopleTest(SiteTest, BrowserCase):
         self.click("header button")
         self.element("#sign-in")
         self.open(used)
-        self.browser.shows("no sign-in in progress")
+        self.browser.wait_for_text("no sign-in in progress")
 
         # The provider refuses the used code even within a new sign-in, whose state is valid.
         self.press_the_button()
@@ -325,7 +325,7 @@ class PeopleTest(SiteTest, BrowserCase):
         self.site.provider.kill()
         self.site.store.restart("data")
         self.press_the_button()
-        self.browser.shows("Single sign-on failed")
+        self.browser.wait_for_text("Single sign-on failed")
         self.assertIn(self.site.provider.url, self.page_text())
         self.sign_in(ROOT_USER, ROOT_PASSWORD, "Sign out")
         self.upload(self.console.url, "with-a-key.txt")
@@ -350,7 +350,7 @@ class PlainHttpTest(BrowserCase):
                  lambda: exchange(s3_port, issuer.token(groups=["readwrite"])).status == 200, every=0.1)
 
         console = self.enterContext(Console(store, "--login", "--name", PROXY_NAME, *secret, port=port))
-        console.shows("single sign-on")
+        console.wait_for_text("single sign-on")
 
         # Signing in works from both addresses, and ends at the configured origin.
         for url in (origin, console.url):

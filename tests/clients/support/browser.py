@@ -55,7 +55,7 @@ class Browser(contextlib.ExitStack):
         """Waits across page loads, during which ChromeDriver fails a command."""
         return wait_for(what, condition, every=0.1, ignoring=AssertionError)
 
-    def shows(self, words):
+    def wait_for_text(self, words):
         self.until("the page says " + words, lambda: words in self.value("document.body?.innerText ?? ''"))
 
     def press(self, keys):
@@ -105,4 +105,4 @@ class BrowserCase(ClusterTest):
         self.browser.do("url", url=self.console.url)
         self.type("[name=access-key]", name)
         self.type("[name=secret-key]", secret + ENTER)
-        self.browser.shows(then)
+        self.browser.wait_for_text(then)

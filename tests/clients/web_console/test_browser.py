@@ -1,6 +1,6 @@
 """`larder console` in Chromium, driven by WebDriver.
 
-shows() waits for a text, and value() evaluates JavaScript. tab_to() presses Tab until the control with this
+wait_for_text() waits for a text, and value() evaluates JavaScript. tab_to() presses Tab until the control with this
 label has the focus, and choose() then presses Enter.
 """
 import tempfile
@@ -30,30 +30,30 @@ class BrowserTest(ClusterTest):
     def test_the_overview_follows_the_store_and_the_keyboard(self):
         browser, volumes = self.browser, self.store.volumes
         browser.do("url", url=self.console.url)
-        browser.shows("The store is ready")
+        browser.wait_for_text("The store is ready")
 
         # The Drain button keeps the focus while the page updates, so Enter starts the drain.
         browser.choose(volumes[0].dir)
         browser.tab_to("Drain")
         self.put("/first")
-        browser.shows("a failed disk can lose data")
+        browser.wait_for_text("a failed disk can lose data")
         browser.press(ENTER)
-        browser.shows("No objects are left")
+        browser.wait_for_text("No objects are left")
         browser.choose("Stop draining")
-        self.console.shows(volumes[0].address + " up")
+        self.console.wait_for_text(volumes[0].address + " up")
 
         # The page reports a failed volume, without an error in the browser's log.
         volumes[1].kill()
-        browser.shows("has been down since")
+        browser.wait_for_text("has been down since")
         self.assertEqual(browser.do("se/log", type="browser"), [])
 
         # It also reports a stopped master, the master's return, and a stopped console.
         self.store.master.stop()
-        browser.shows("The master does not respond")
+        browser.wait_for_text("The master does not respond")
         self.store.start_master()
-        browser.shows("needs attention")
+        browser.wait_for_text("needs attention")
         self.console.stop()
-        browser.shows("larder console does not respond")
+        browser.wait_for_text("larder console does not respond")
 
     def test_updates_keep_focus_scroll_and_typed_text(self):
         browser = self.browser
@@ -75,7 +75,7 @@ class BrowserTest(ClusterTest):
         self.expect(self.store.delete("/k01"), 204)
         for key in ("/above", "/folder/a"):
             self.put(key)
-        browser.shows("folder/")
+        browser.wait_for_text("folder/")
         self.assertNotIn("k01", browser.value("document.body.innerText"))
         self.assertEqual((browser.focused(), browser.value("document.querySelector('input').value")),
                          ("k25", "typed"))
@@ -88,7 +88,7 @@ class BrowserTest(ClusterTest):
         browser.do("url", url=self.console.url + "/keys")
         browser.choose(name + "/")
         self.put(f"/{name}/page.html", value, Content_Type="text/html")
-        browser.shows("page.html")
+        browser.wait_for_text("page.html")
         self.assertEqual(browser.value("document.querySelector('input').value"), f"/{name}/")
         self.assertEqual(browser.value("document.querySelector('td').innerText"), name)
         self.assertIsNone(browser.value("document.querySelector('main img')"))
@@ -108,7 +108,7 @@ class BrowserTest(ClusterTest):
         for label, words in (("Repair now", "The repair has started"), ("Scrub now", "The scrub has started"),
                              ("Objects", "longlong")):
             browser.choose(label)
-            browser.shows(words)
+            browser.wait_for_text(words)
             self.assertEqual(browser.value("document.documentElement.scrollWidth"), 340)
             # Only the script fills this indicator, so an empty indicator proves that no script ran.
             self.assertEqual(browser.value("document.getElementById('live').innerText"), "")

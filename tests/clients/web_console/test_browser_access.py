@@ -23,11 +23,11 @@ class AccessTest(BrowserCase):
         self.click("[aria-label='Edit app']")
         self.click("[name=policies][value=readonly]")
         self.click("#edit button")
-        self.browser.shows("in ALL buckets: read")
+        self.browser.wait_for_text("in ALL buckets: read")
         self.click("#confirm button")
-        self.browser.shows("The settings were saved")
+        self.browser.wait_for_text("The settings were saved")
 
         self.click("[aria-label='Show the access of app']")
-        self.browser.shows("works, and never expires")
+        self.browser.wait_for_text("works, and never expires")
         # In the row of the other bucket, only reading is allowed.
         self.assertRegex(self.browser.value("access.innerText"), r"payroll\s+no\s+yes\s+no")

@@ -1,6 +1,6 @@
 """The console's daily work in Chromium: buckets, access keys, an object's page, selections and restores.
 
-element(), click() and type() wait for the element with a CSS selector. shows() waits for a text, choose()
+element(), click() and type() wait for the element with a CSS selector. wait_for_text() waits for a text, choose()
 activates a control with the keyboard, and value() evaluates JavaScript, in which an element's ID is also a
 variable.
 """
@@ -70,13 +70,13 @@ class DailyWorkTest(BrowserCase):
     def create_bucket(self, name):
         self.click("nav [href='/buckets']")
         self.type("#create [name=name]", name + ENTER)
-        self.browser.shows("The bucket was created")
+        self.browser.wait_for_text("The bucket was created")
 
     def save_settings(self):
         # Remove any earlier notice, so that the wait below sees only the new one.
         self.browser.value("document.getElementById('notice')?.remove()")
         self.click("#settings button")
-        self.browser.shows("The settings were saved")
+        self.browser.wait_for_text("The settings were saved")
 
     def test_a_newcomers_first_day(self):
         browser = self.browser
@@ -93,7 +93,7 @@ class DailyWorkTest(BrowserCase):
         self.click("nav [href='/access-keys']")
         self.type("#add [name=name]", "shop")
         self.type("[name=buckets]", "invoices" + ENTER)
-        browser.shows("Save the secret key now")
+        browser.wait_for_text("Save the secret key now")
         shop = endpoint_of(self.cluster.master, account=("shop", self.copyable_value("Secret key")))
         key = f"/invoices/{ODD}/{ODD}.txt"
         self.expect(shop.put(key, b"paid"), 200)
@@ -106,7 +106,7 @@ class DailyWorkTest(BrowserCase):
         self.put("/website/index.html", "hello")
         self.assertEqual(endpoint_of(self.cluster.master).get("/website/index.html").body, b"hello")
         self.click("nav [href='/buckets']")
-        browser.shows("of 10")
+        browser.wait_for_text("of 10")
         row = "document.getElementById('bucket:%s').innerText"
         self.assertRegex(browser.value(row % "invoices"), r"(?s)versioned.*of 10\sGiB.*private")
         self.assertIn("public", browser.value(row % "website"))
@@ -114,28 +114,28 @@ class DailyWorkTest(BrowserCase):
         # Delete a folder, and restore it.
         self.click("[href='/keys?prefix=/invoices/']")
         self.click_label(f"Delete /invoices/{ODD}/")
-        browser.shows("Delete this folder?")
+        browser.wait_for_text("Delete this folder?")
         self.click("#confirm button")
-        browser.shows("No objects here")
+        browser.wait_for_text("No objects here")
         self.assertIsNone(self.content(key))
         browser.choose("Deleted objects")
         self.click_label(f"Restore /invoices/{ODD}/")
-        browser.shows("Restore this folder?")
+        browser.wait_for_text("Restore this folder?")
         self.click("#restore button")
-        browser.shows("1 object restored")
+        browser.wait_for_text("1 object restored")
         browser.choose("Open the folder")
 
         # Share the restored object through a link.
         self.click("#keys [href^='/object']")
-        browser.shows("paid")
+        browser.wait_for_text("paid")
         self.click("[name=seconds] [value='3600']")
         self.click("#share button")
-        browser.shows("Anyone who has the link")
+        browser.wait_for_text("Anyone who has the link")
         link = self.copyable_value("Link")
         self.assertRegex(link, "X-Amz-Credential=root.*X-Amz-Expires=3600")
         self.assertEqual(fetch("GET", link).body, b"paid")
         self.click(".copy button")
-        browser.shows("Copied")
+        browser.wait_for_text("Copied")
 
     def test_the_other_settings_and_deleting_a_bucket(self):
         browser = self.browser
@@ -143,7 +143,7 @@ class DailyWorkTest(BrowserCase):
         # An invalid name stays in the form as text.
         self.open("/buckets")
         self.type("#create [name=name]", ODD + ENTER)
-        browser.shows("A bucket name has 3 to 63 characters")
+        browser.wait_for_text("A bucket name has 3 to 63 characters")
         self.assertEqual(browser.value("[create.elements.name.value, document.querySelector('main img')]"),
                          [ODD, None])
 
@@ -154,7 +154,7 @@ class DailyWorkTest(BrowserCase):
         for name, value in {**values, "quota": ODD}.items():
             self.type(f"[name={name}]", value)
         self.click("#settings button")
-        browser.shows("the quota is invalid")
+        browser.wait_for_text("the quota is invalid")
         self.assertEqual(browser.value("[settings.quota.value, document.querySelector('main img')]"),
                          [ODD, None])
         self.expect(self.s3.get("/archive", cors=""), 404)
@@ -167,7 +167,7 @@ class DailyWorkTest(BrowserCase):
                                      ("cors", "CORSRule/AllowedOrigin", values["cors"])):
             self.assertEqual(texts(self.s3.get("/archive", **{setting: ""}), path), [value])
         browser.choose("CORS rules")
-        browser.shows("AllowedOrigin: https://app.example")
+        browser.wait_for_text("AllowedOrigin: https://app.example")
 
         # Emptying a field removes its setting.
         self.retype("cors", "")
@@ -175,9 +175,9 @@ class DailyWorkTest(BrowserCase):
         self.expect(self.s3.get("/archive", cors=""), 404)
 
         self.click("#bucket-links .delete")
-        browser.shows("Delete this bucket?")
+        browser.wait_for_text("Delete this bucket?")
         self.click("#confirm button")
-        browser.shows("Deleted.")
+        browser.wait_for_text("Deleted.")
         self.assertNotIn("archive", texts(self.s3.get("/"), "Buckets/Bucket/Name"))
 
     def test_the_life_of_an_access_key(self):
@@ -196,20 +196,20 @@ class DailyWorkTest(BrowserCase):
         self.element("#problem")
         self.assertEqual(browser.value("add.elements.name.value"), ODD)
         self.retype("name", name + ENTER)
-        browser.shows("Save the secret key now")
+        browser.wait_for_text("Save the secret key now")
         first = self.copyable_value("Secret key")
         self.assertEqual(status(first), 200)
         browser.do("refresh")
-        browser.shows("New access key")
+        browser.wait_for_text("New access key")
         self.assertRegex(browser.value("accounts.innerText"),
                          re.escape(name) + r"\s+read\s+photos/, docs/<i>'日本'/\s+2099-06-1")
         self.assertNotIn(first, browser.value("document.documentElement.outerHTML + location.href"))
 
         # A rotation replaces the secret key.
         browser.choose("Rotate " + name)
-        browser.shows("Rotate this access key?")
+        browser.wait_for_text("Rotate this access key?")
         self.click("#confirm button")
-        browser.shows("Save the secret key now")
+        browser.wait_for_text("Save the secret key now")
         second = self.copyable_value("Secret key")
         self.assertEqual([status(first), status(second)], [403, 200])
 
@@ -217,11 +217,11 @@ class DailyWorkTest(BrowserCase):
         self.click("nav [href='/buckets']")
         self.element("#create")
         browser.do("back")
-        browser.shows("New access key")
+        browser.wait_for_text("New access key")
         self.click_label("Remove " + name)
-        browser.shows("Remove this access key?")
+        browser.wait_for_text("Remove this access key?")
         self.click("#confirm button")
-        browser.shows("The access key was removed")
+        browser.wait_for_text("The access key was removed")
         self.assertEqual(status(second), 403)
 
     def test_previews_run_nothing_and_tags_are_saved(self):
@@ -253,9 +253,9 @@ class DailyWorkTest(BrowserCase):
         # An invalid tag is refused, a valid tag is saved, and emptying its fields removes it.
         self.type("[name=name0]", "国")
         self.type("[name=value0]", ODD + ENTER)
-        browser.shows("a tag may contain only")
+        browser.wait_for_text("a tag may contain only")
         self.retype("value0", "日本 a+b" + ENTER)
-        browser.shows("The tags were saved")
+        browser.wait_for_text("The tags were saved")
         tags = self.s3.get(folder + "page.html", tagging="")
         self.assertEqual(texts(tags, "TagSet/Tag/Key") + texts(tags, "TagSet/Tag/Value"), ["国", "日本 a+b"])
         self.retype("value0", "")
@@ -279,20 +279,20 @@ class DailyWorkTest(BrowserCase):
         browser.tab_to("Select all")
         browser.press(" ")
         self.click_label("Select stays")
-        browser.shows("Delete selected")
+        browser.wait_for_text("Delete selected")
         self.click("#selection button")
-        browser.shows("Delete 2 objects and 1 folder?")
+        browser.wait_for_text("Delete 2 objects and 1 folder?")
         self.assertEqual(contents(), [b"old"] * 4)
         self.click("#confirm button")
-        browser.shows("Deleted.")
+        browser.wait_for_text("Deleted.")
         self.assertEqual(contents(), [None, None, b"old", None])
 
         # Restoring the selection brings back the objects, but not the folder.
         self.open("/deleted", prefix="/work/")
         self.click("#select-all")
-        browser.shows("Restore selected")
+        browser.wait_for_text("Restore selected")
         self.click("#selection button")
-        browser.shows("Restored.")
+        browser.wait_for_text("Restored.")
         self.assertEqual(contents(), [b"old", b"old", b"old", None])
 
         # Restoring the folder to an earlier time undoes a later overwrite.
@@ -300,14 +300,14 @@ class DailyWorkTest(BrowserCase):
         wait_for("that second has passed", lambda: time.time() > then + 1)
         self.put("/work/stays", "new")
         self.open("/object", key="/work/stays")
-        browser.shows("current")
+        browser.wait_for_text("current")
         self.assertEqual(browser.value("versions.querySelectorAll('tbody tr').length"), 2)
         self.open("/deleted", prefix="/work/")
         browser.choose("Restore this folder…")
         self.type("[name=at]", ODD + ENTER)
-        browser.shows("Nothing was restored")
+        browser.wait_for_text("Nothing was restored")
         self.retype("at", time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(then)) + ENTER)
-        browser.shows("1 object restored")
+        browser.wait_for_text("1 object restored")
         self.assertEqual(contents(), [b"old", b"old", b"old", None])
 
     def test_a_slow_restore_continues_in_further_rounds(self):
@@ -326,8 +326,8 @@ class DailyWorkTest(BrowserCase):
             # This uses up the three seconds of the first round, which therefore restores one object.
             relay.lose_response("GET /admin/buckets/rounds?versioning", meanwhile=lambda: time.sleep(3.1))
             self.click("#restore button")
-            self.browser.shows("The folder was restored")
-            self.browser.shows("3 objects restored")
+            self.browser.wait_for_text("The folder was restored")
+            self.browser.wait_for_text("3 objects restored")
             # The URL of the last round has the number of objects that the earlier rounds have restored.
             self.assertRegex(self.browser.value("location.search"), "restored=[12]")
 
@@ -361,7 +361,7 @@ class DailyWorkTest(BrowserCase):
         self.assertEqual(column(), [f"200 {ODD}"])
 
         self.open("/deleted", prefix=folder)
-        browser.shows("This part of the folder has no deleted objects")
+        browser.wait_for_text("This part of the folder has no deleted objects")
         turn_page()
         self.assertEqual(column(), [f"gone {ODD}"])
 
@@ -378,7 +378,7 @@ class DailyWorkTest(BrowserCase):
         # Searching for the beginning of a key finds the object.
         self.open("/keys")
         self.retype("prefix", key[:-4] + ENTER)
-        browser.shows("file.txt")
+        browser.wait_for_text("file.txt")
 
         # The administrator creates an access key that may download and write, but not list.
         self.click("nav [href='/access-keys']")
@@ -386,10 +386,10 @@ class DailyWorkTest(BrowserCase):
         # Change the value of the selected choice, so that the form sends exactly these permissions.
         self.browser.value("void (add.elements.permissions.selectedOptions[0].value = 'download,write')")
         self.type("[name=buckets]", "named" + ENTER)
-        browser.shows("Save the secret key now")
+        browser.wait_for_text("Save the secret key now")
         secret = self.copyable_value("Secret key")
         self.click("#user button")
-        browser.shows("Sign in")
+        browser.wait_for_text("Sign in")
 
         # That user can download and delete the object by typing its name.
         self.sign_in(ODD, ODD, "the secret key is wrong")
@@ -399,9 +399,9 @@ class DailyWorkTest(BrowserCase):
         saved = browser.downloads / "file.txt"
         browser.until("it is saved", lambda: saved.exists() and saved.read_text() == SCRIPT)
         self.type("#delete-by-name input", key.removeprefix("/named/") + ENTER)
-        browser.shows(key)
+        browser.wait_for_text(key)
         self.click("#confirm button")
-        browser.shows("Deleted.")
+        browser.wait_for_text("Deleted.")
         self.assertIsNone(self.content(key))
 
     def test_pages_fit_a_phone_and_label_their_controls(self):

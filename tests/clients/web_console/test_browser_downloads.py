@@ -22,4 +22,4 @@ class Downloads(BrowserCase):
     def test_a_page_is_still_shown(self):
         self.expect(self.cluster.put("/docs/page.html", "<p>Hello", Content_Type="text/html"), 201)
         self.browser.do("url", url=self.cluster.key_url("/docs/page.html"))
-        self.browser.shows("Hello")
+        self.browser.wait_for_text("Hello")

@@ -1,6 +1,6 @@
 """The console's uploads, deletions, buckets and sign-in in Chromium.
 
-element(), click() and type() wait for the element with a CSS selector. shows() waits for a text, choose()
+element(), click() and type() wait for the element with a CSS selector. wait_for_text() waits for a text, choose()
 activates a control with the keyboard, and value() evaluates JavaScript, in which an element's ID is also a
 variable. The page's body gets the class "uploads" when the script for uploads is ready.
 """
@@ -71,7 +71,7 @@ class BrowserEditTest(BrowserCase):
         browser.choose("Upload a folder")
         self.assertTrue(browser.value("window.opened"))
         self.type("#folder-picker", str(self.files / "trip"))
-        browser.shows("6 uploaded")
+        browser.wait_for_text("6 uploaded")
 
         # The folder and the whole bucket can be downloaded as ZIP files.
         self.click("#uploads button")
@@ -93,7 +93,7 @@ class BrowserEditTest(BrowserCase):
         self.sign_in("root", "root-secret", "Maintenance")
         self.click("nav [href='/buckets']")
         self.type("#create [name=name]", "photos" + ENTER)
-        browser.shows("The bucket was created")
+        browser.wait_for_text("The bucket was created")
         self.assertIn("photos", self.buckets())
 
         # Upload files with odd names.
@@ -104,7 +104,7 @@ class BrowserEditTest(BrowserCase):
         self.click("#upload button")
         self.assertTrue(browser.value("window.opened"))
         self.pick(*(self.write(name, name) for name in NAMES), self.write("empty", ""))
-        browser.shows("6 uploaded")
+        browser.wait_for_text("6 uploaded")
         for name in NAMES:
             response = self.stored("/photos/" + name)
             self.assertEqual((response.body.decode(), response.headers["content-type"]), (name, "text/plain"))
@@ -114,24 +114,24 @@ class BrowserEditTest(BrowserCase):
         # Upload two of them again: skip the first, and replace the second.
         self.pick(*(self.write(name, "new") for name in NAMES[:2]))
         for name, button in zip(NAMES, ("dialog [autofocus]", "dialog [value=replace]"), strict=False):
-            browser.shows(name + " already exists. Replacing it cannot be undone")
+            browser.wait_for_text(name + " already exists. Replacing it cannot be undone")
             self.click(button)
-        browser.shows("1 uploaded, 1 skipped")
+        browser.wait_for_text("1 uploaded, 1 skipped")
         self.assertEqual([self.stored("/photos/" + name).body for name in NAMES[:2]], [b"a b.txt", b"new"])
 
         # Delete one object, and then the bucket.
         self.click("#uploads button")
         self.click(".delete[aria-label*='100%41']")
-        browser.shows("Delete this object?")
+        browser.wait_for_text("Delete this object?")
         self.expect(self.stored("/photos/" + NAMES[3]), 200)
         self.click("#confirm button")
-        browser.shows("Deleted.")
+        browser.wait_for_text("Deleted.")
         self.expect(self.stored("/photos/" + NAMES[3]), 404)
         self.click("nav [href='/keys']")
         self.click("[aria-label='Delete /photos/']")
-        browser.shows("It now holds 5 objects")
+        browser.wait_for_text("It now holds 5 objects")
         self.click("#confirm button")
-        browser.shows("Deleted.")
+        browser.wait_for_text("Deleted.")
         self.assertNotIn("photos", self.buckets())
 
     def test_one_choice_replaces_all_files_of_a_versioned_bucket(self):
@@ -148,10 +148,10 @@ class BrowserEditTest(BrowserCase):
 
         # One response to the dialog replaces all five files, and their old versions remain.
         self.pick(*(self.write(name, "new") for name in NAMES))
-        browser.shows("already exists. Its content is kept as an old version")
+        browser.wait_for_text("already exists. Its content is kept as an old version")
         self.click("dialog [type=checkbox]")
         self.click("dialog [value=replace]")
-        browser.shows("5 uploaded")
+        browser.wait_for_text("5 uploaded")
         self.assertEqual({self.stored("/drafts/" + name).body for name in NAMES}, {b"new"})
         self.assertEqual(len(texts(s3.get("/drafts", versions=""), "Version/Key")), 10)
 
@@ -166,28 +166,28 @@ class BrowserEditTest(BrowserCase):
 
         # A dropped file and a dropped folder are uploaded.
         self.click("#prefixes a")
-        browser.shows("No objects here")
+        browser.wait_for_text("No objects here")
         self.write("<i> 50%/inner.txt", "inner")
         self.drop(self.write("outer.txt", "outer"), str(self.files / "<i> 50%"))
-        browser.shows("2 uploaded")
+        browser.wait_for_text("2 uploaded")
         self.assertEqual(self.stored("/team/<i> 50%/inner.txt").body, b"inner")
 
         # A drop goes into the folder that is open.
         self.click("#keys .folder")
         self.element("#keys [aria-label*='inner.txt']")  # The list of uploads has this name too.
         self.drop(self.write("second.txt", "second"))
-        browser.shows("1 uploaded")
+        browser.wait_for_text("1 uploaded")
         self.assertEqual(self.stored("/team/<i> 50%/second.txt").body, b"second")
 
         self.click("#user button")
-        browser.shows("Secret key")
+        browser.wait_for_text("Secret key")
 
     def test_a_write_only_key_is_asked_before_replacing_and_sees_failures(self):
         browser = self.browser
         self.expect(self.cluster.put("/inbox/large", "old", **ROOT), 201)
         self.sign_in("dropper", "d", "inbox/")
         self.click("#prefixes a")
-        browser.shows("may not list")
+        browser.wait_for_text("may not list")
         # This stops the page's periodic refresh, which would show the sign-in form after the restart below.
         browser.value("void (performance.now = () => 0)")
 
@@ -195,15 +195,15 @@ class BrowserEditTest(BrowserCase):
         content = "".join(map(str, range(1_300_000)))  # These 8 MB are uploaded in several pieces.
         self.pick(self.write("large", content))
         self.click("dialog [value=replace]")
-        browser.shows("1 uploaded")
+        browser.wait_for_text("1 uploaded")
         self.assertTrue(self.stored("/inbox/large").body == content.encode())
 
         # A restart of the console ends the session, and the next upload says so.
         self.console.stop()
         self.console.start()
         self.pick(self.write("late", "x"))
-        browser.shows("1 failed")
-        browser.shows("no longer signed in")
+        browser.wait_for_text("1 failed")
+        browser.wait_for_text("no longer signed in")
 
     def test_a_canceled_upload_stores_nothing(self):
         browser = self.browser
@@ -215,7 +215,7 @@ class BrowserEditTest(BrowserCase):
             if (start === 2 << 20) document.querySelector('#uploads button').click();
             return Blob.prototype.slice.call(this, start, end); })""")
         self.pick(self.write("canceled", "x" * 8_000_000))
-        browser.shows("1 canceled")
+        browser.wait_for_text("1 canceled")
         self.expect(self.stored("/inbox/canceled"), 404)
         wait_for("the key is free again",
                  lambda: self.cluster.put("/inbox/canceled", "x", **ROOT).status == 201)
@@ -226,7 +226,7 @@ class BrowserEditTest(BrowserCase):
             self.expect(self.cluster.put(f"/team/many/{i}", "x", **ROOT), 201)
         self.sign_in("root", "root-secret", "Maintenance")
         self.browser.do("url", url=self.console.url + "/delete?prefix=/team/many/")
-        self.browser.shows("1,001 objects")
+        self.browser.wait_for_text("1,001 objects")
         self.click("#confirm button")
-        self.browser.shows("Deleted.")
+        self.browser.wait_for_text("Deleted.")
         self.expect(self.stored("/team/many/999"), 404)

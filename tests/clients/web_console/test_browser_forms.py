@@ -78,7 +78,7 @@ class BrowserForms(ClientTest):
         # A plain form needs no CORS rule, and leads back to the site.
         choose_file("plain")
         browser.do(find("[type=submit]") + "click")
-        browser.shows("Thank you")
+        browser.wait_for_text("Thank you")
         self.assertEqual(dict(urllib.parse.parse_qsl(browser.value("location.search")[1:])),
                          {"bucket": self.bucket, "key": "plain/" + name, "etag": '"%s"' % md5(content)})
         self.assertEqual(self.s3.get_object(Bucket=self.bucket, Key="plain/" + name)["Body"].read(), content)

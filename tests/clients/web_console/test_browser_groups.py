@@ -40,7 +40,7 @@ class GroupTest(BrowserCase):
     def save(self, *values):
         self.toggle(*values)
         self.click("#edit button")
-        self.browser.shows("The group was saved")
+        self.browser.wait_for_text("The group was saved")
 
     def test_a_group_from_creation_to_removal(self):
         browser = self.browser
@@ -50,7 +50,7 @@ class GroupTest(BrowserCase):
         self.assertCountEqual(browser.value("[...edit.members].map(box => box.labels[0].innerText)"),
                               ["ann", "<b>bob"])
         self.type("[name=name]", "two words" + ENTER)
-        browser.shows("without spaces")
+        browser.wait_for_text("without spaces")
         browser.do(self.element("[name=name]") + "/clear")
         self.type("[name=name]", NAME)
         self.save()
@@ -59,7 +59,7 @@ class GroupTest(BrowserCase):
 
         self.click("[aria-label='Edit ann']")
         self.click("#edit button")  # Saving an access key keeps its groups.
-        browser.shows("The settings were saved")
+        browser.wait_for_text("The settings were saved")
         self.expect_access(ann="read, write", bob="read, write")
 
         # A disabled group locks its members out.
@@ -67,7 +67,7 @@ class GroupTest(BrowserCase):
         self.save("disabled")
         self.expect_access(ann="", bob="")
         self.click("[aria-label='Edit ann']")
-        browser.shows(NAME + " disabled, so this access key can do nothing")
+        browser.wait_for_text(NAME + " disabled, so this access key can do nothing")
 
         # Enable the group, take bob out, and exchange readwrite for writeonly.
         self.click("#memberships a")
@@ -76,8 +76,8 @@ class GroupTest(BrowserCase):
         self.expect_access(ann="write", bob="read")
 
         self.click("#groups .delete")
-        browser.shows("Members: ann")
+        browser.wait_for_text("Members: ann")
         self.click("#confirm button")
-        browser.shows("The group was removed")
+        browser.wait_for_text("The group was removed")
         self.assertNotIn(NAME, browser.value("document.body.innerText"))
         self.expect_access(ann="", bob="read")

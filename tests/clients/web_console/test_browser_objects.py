@@ -1,6 +1,6 @@
 """Interrupted transfers, players, renames and the keyboard, in Chromium with TLS and a limited access key.
 
-element(), click() and type() wait for the element with a CSS selector. shows() waits for a text, choose()
+element(), click() and type() wait for the element with a CSS selector. wait_for_text() waits for a text, choose()
 activates a control with the keyboard, and value() evaluates JavaScript, in which an element's ID is also a
 variable. The page's scripts give its body the classes "uploads" and "scripted".
 
@@ -136,7 +136,7 @@ class ObjectsTest(BrowserCase):
         self.addCleanup(self.set_offline, False)
         self.set_offline(True)
         self.browser.value("release()")
-        self.browser.shows("Trying again, 197 to go")
+        self.browser.wait_for_text("Trying again, 197 to go")
         self.expect_to_fit()
         time.sleep(10)
 
@@ -176,7 +176,7 @@ class ObjectsTest(BrowserCase):
 
         self.cluster.master.kill()
         self.browser.value("release()")
-        self.browser.shows("Trying again")
+        self.browser.wait_for_text("Trying again")
         self.cluster.master.start()
         self.expect_uploaded("/team/restart/", {"a": b"a"})
 
@@ -184,10 +184,10 @@ class ObjectsTest(BrowserCase):
         self.open("/keys?prefix=/team/retry/")
         self.intercept("if (count > 1 && !window.isBack) throw new TypeError(); return send();")
         self.pick({"a": b"a"})
-        self.browser.shows("Trying again")
+        self.browser.wait_for_text("Trying again")
 
         self.click("#uploads button")
-        self.browser.shows("may have been stored")
+        self.browser.wait_for_text("may have been stored")
         self.expect_to_fit()
 
         self.browser.value("window.isBack = true")
@@ -259,7 +259,7 @@ class ObjectsTest(BrowserCase):
     def test_an_unplayable_video_is_explained(self):
         self.put("/team/broken.mp4", b"no video")
         self.open("/object?key=/team/broken.mp4")
-        self.browser.shows("could not play")
+        self.browser.wait_for_text("could not play")
 
     def test_a_pdf_file_opens_in_the_viewer(self):
         self.put("/team/report.pdf", sample_media.document("Annual report", 5 * MIB))
@@ -296,7 +296,7 @@ class ObjectsTest(BrowserCase):
 
         # The form has selected the name without its extension, so typing replaces only that part.
         self.browser.press("<b> 'é' 100%" + ENTER)
-        self.browser.shows("<b> 'é' 100%.txt already exists")
+        self.browser.wait_for_text("<b> 'é' 100%.txt already exists")
         self.assertEqual(self.stored("/team/drafts/<b> 'é' 100%.txt"), b"old")
         self.expect_to_fit()
 
@@ -314,7 +314,7 @@ class ObjectsTest(BrowserCase):
         for keys, text in ("img", "img"), ("_*", "img_*"):
             self.browser.press(keys + ENTER)
             self.element(f".scripted #search[value='{text}']:focus")
-        self.browser.shows("2030/IMG_1.jpg")
+        self.browser.wait_for_text("2030/IMG_1.jpg")
 
         # After Tab has left the filter, the key "/" returns to it without being typed.
         self.browser.press(TAB + "/")

@@ -1,6 +1,6 @@
 """The console's policy editors in Chromium: templates, ticked policies, and a bucket's policy.
 
-element(), click() and type() wait for the element with a CSS selector. shows() waits for a text, choose()
+element(), click() and type() wait for the element with a CSS selector. wait_for_text() waits for a text, choose()
 activates a control with the keyboard, and value() evaluates JavaScript, in which an element's ID is also a
 variable.
 """
@@ -44,17 +44,17 @@ class PolicyTest(BrowserCase):
         self.browser.value("document.activeElement.select()")
         self.browser.do("goog/cdp/execute", cmd="Input.insertText", params={"text": document})
         self.click("#policy .primary")
-        self.browser.shows(then)
+        self.browser.wait_for_text(then)
 
     def test_a_user_gets_a_policy_from_a_template_and_a_chosen_secret_key(self):
         browser, ann = self.browser, endpoint_of(self.cluster.master, account=("ann", "her+own/secret"))
         self.open("/access-keys")
         self.click("#policies .button")
-        browser.shows("can list and download the objects")
+        browser.wait_for_text("can list and download the objects")
         browser.choose("Upload only")
-        browser.shows("cannot list, download or delete")
+        browser.wait_for_text("cannot list, download or delete")
         self.type("[name=name]", "<i>inbox" + ENTER)
-        browser.shows("still has the placeholder REPLACE_WITH_BUCKET")
+        browser.wait_for_text("still has the placeholder REPLACE_WITH_BUCKET")
         self.save(self.document().replace("REPLACE_WITH_BUCKET", "docs"), "The settings were saved")
 
         # Add a user with that policy and readonly. A mistake in the form loses no input.
@@ -67,7 +67,7 @@ class PolicyTest(BrowserCase):
         self.element("#problem")
         browser.do(self.element("[name=expires]") + "/clear")
         self.click("#add button")
-        browser.shows("Save the secret key now")
+        browser.wait_for_text("Save the secret key now")
         self.assertEqual([ann.put("/docs/new", b"x").status, ann.get("/docs/open/a").status], [200, 200])
 
         # Take readonly away again.
@@ -77,7 +77,7 @@ class PolicyTest(BrowserCase):
         self.assertEqual(ticked, ["<i>inbox", "readonly"])
         self.click("[name=policies][value=readonly]")
         self.click("#edit button")
-        browser.shows("The settings were saved")
+        browser.wait_for_text("The settings were saved")
         self.assertEqual([ann.put("/docs/newer", b"x").status, ann.get("/docs/open/a").status], [200, 403])
 
     def test_the_life_of_a_buckets_policy(self):
@@ -87,10 +87,10 @@ class PolicyTest(BrowserCase):
         self.open("/bucket?prefix=/site/")
         self.click("#bucket-policy .button")
         self.click("[href$='template=public']")
-        browser.shows("Anyone, even without an access key")
+        browser.wait_for_text("Anyone, even without an access key")
         template = self.document()
         self.click("#policy .primary")
-        browser.shows("still has the placeholder REPLACE_WITH_FOLDER")
+        browser.wait_for_text("still has the placeholder REPLACE_WITH_FOLDER")
         self.save("\n" + MARKUP, "Could not save the policy")
         self.assertEqual(self.document(), "\n" + MARKUP)
         self.expect(fetch("GET", url), 403)
@@ -104,15 +104,15 @@ class PolicyTest(BrowserCase):
         browser.choose("Edit policy")
         self.assertEqual(self.document(), document)
         self.save(document.replace("open", MARKUP), "The policy was saved")
-        browser.shows(MARKUP)
+        browser.wait_for_text(MARKUP)
         self.assertNotEqual(browser.value("document.title"), "ran")
         self.expect(fetch("GET", url), 403)
 
         self.click("#bucket-policy .button")
         self.click("#policy .delete")
-        browser.shows("Remove the policy of the bucket site?")
+        browser.wait_for_text("Remove the policy of the bucket site?")
         self.click("#confirm button")
-        browser.shows("The policy was removed")
+        browser.wait_for_text("The policy was removed")
         self.expect(self.s3.get("/site", policy=""), 404)
 
     def test_the_editors_fit_a_phone_and_label_their_controls(self):

@@ -1,6 +1,6 @@
 """The console's search, its traffic page and the members of groups, in Chromium at two widths.
 
-element(), click() and type() wait for the element with a CSS selector. shows() waits for a text, choose()
+element(), click() and type() wait for the element with a CSS selector. wait_for_text() waits for a text, choose()
 activates a control with the keyboard, and value() evaluates JavaScript, in which an element's ID is also a
 variable.
 """
@@ -79,7 +79,7 @@ class SearchTest(BrowserCase):
 
         # Cancel a deletion, and then confirm it.
         self.click("#selection [formaction^='/delete']")
-        browser.shows("Delete 3 objects?")
+        browser.wait_for_text("Delete 3 objects?")
         self.click("#confirm a")
         self.expect_rows(list(reversed(found)))
         self.click("#select-all")
@@ -90,7 +90,7 @@ class SearchTest(BrowserCase):
             self.assertEqual(len(set(tops)), 1, selector)
         self.click("#selection [formaction^='/delete']")
         self.click("#confirm button")
-        browser.shows("No name in this folder or its subfolders matches *.pdf")
+        browser.wait_for_text("No name in this folder or its subfolders matches *.pdf")
         for name in found | others:
             self.expect(self.s3.get("/docs/" + name), 404 if name in found else 200)
 
@@ -122,18 +122,18 @@ class SearchTest(BrowserCase):
         # A search is long if it needs more than one batch of 1,000 objects. The event causes a refresh.
         master.count = 1100
         self.browser.value("document.dispatchEvent(new Event('visibilitychange'))")
-        self.browser.shows("reload to update")
+        self.browser.wait_for_text("reload to update")
         self.expect_to_fit()
 
     def test_the_overview_leads_to_the_traffic(self):
         self.expect(self.s3.put("/busy"), 200)
         self.expect(self.client("stranger").get("/busy/" + "long" * 30), 403)
-        self.browser.shows("Latest refusal")
+        self.browser.wait_for_text("Latest refusal")
         self.assertRegex(self.browser.value("traffic.innerText"), r"\d+ requests, with \d+ error")
         self.expect_to_fit()
 
         self.click("#traffic-summary a")
-        self.browser.shows("InvalidAccessKeyId")
+        self.browser.wait_for_text("InvalidAccessKeyId")
         self.assertRegex(self.browser.value("traffic.innerText"), r"\nroot\t\d+")
         self.expect_to_fit()
 
@@ -145,7 +145,7 @@ class SearchTest(BrowserCase):
 
         # An access key with permissions cannot join a group, so "old" first changes to policies.
         self.open("/group")
-        browser.shows("No access key can join yet")
+        browser.wait_for_text("No access key can join yet")
         self.expect_to_fit()
         self.click("#ineligible a")
         self.click("[name=policies][value=none]")
@@ -160,11 +160,11 @@ class SearchTest(BrowserCase):
         self.type("[name=name]", "new")
         self.type("[name=secret]", "their-secret")
         self.type("[name=buckets]", "team" + ENTER)
-        browser.shows("Groups replace the permissions and buckets")
+        browser.wait_for_text("Groups replace the permissions and buckets")
         self.expect_to_fit()
         browser.do(self.element("[name=buckets]") + "/clear")
         self.click("#add button")
-        browser.shows("Save the secret key")
+        browser.wait_for_text("Save the secret key")
         for name in "old", "new":
             self.expect(self.client(name).get("/team/a"), 200)
             self.expect(self.client(name).put("/team/b", b"x"), 403)

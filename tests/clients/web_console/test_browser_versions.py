@@ -24,9 +24,9 @@ class BrowserVersionTest(S3Test):
 
         browser.do("url", url=f"{console.url}/keys?prefix={self.bucket}/")
         browser.choose("Deleted objects")
-        browser.shows(NAME)
+        browser.wait_for_text(NAME)
         browser.choose("Restore " + key)
-        browser.shows("current")
+        browser.wait_for_text("current")
         self.assertEqual(self.ok(self.s3.get(key)).body, b"second")
 
         # Restoring the first version adds a copy of it as a third version.
@@ -38,6 +38,6 @@ class BrowserVersionTest(S3Test):
         # The bucket's settings show that versioning is on.
         browser.do("url", url=f"{console.url}/keys?prefix={self.bucket}/")
         browser.choose("Bucket settings")
-        browser.shows("Browse objects")
+        browser.wait_for_text("Browse objects")
         browser.choose("Versioning")
-        browser.shows("Status: Enabled")
+        browser.wait_for_text("Status: Enabled")

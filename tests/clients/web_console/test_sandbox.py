@@ -44,12 +44,12 @@ class SandboxTest(ClusterTest):
         # The browser now remembers the administrator's password.
         browser = self.enterContext(Browser(tempfile.mkdtemp(dir=store.dir)))
         browser.do("url", url=store.url.replace("//", "//%s@" % ADMIN) + "/private/secret?relay")
-        browser.shows("classified")
+        browser.wait_for_text("classified")
 
         # The page's script runs, but can read only public data.
         for key in ("/private/page", "/public/page"):
             browser.do("url", url=store.url + key + "?relay")
-            browser.shows("done")
+            browser.wait_for_text("done")
             self.assertEqual(browser.value("document.body.innerText"),
                              "done; secret: refused; data: for everyone")
 

@@ -56,7 +56,7 @@ class SecuredTest(BucketCommandTest):
         cls.login = ("--credentials", file_with("root secret\n"))
 
     def setUp(self):
-        self.enter(self.cluster.master, account=("root", "secret"))
+        self.use_new_bucket(self.cluster.master, account=("root", "secret"))
         self.name = self.bucket[1:]
 
     def put_document(self, path, text, **query):
@@ -216,7 +216,7 @@ class SecuredTest(BucketCommandTest):
         self.assertEqual(self.listing()["listed"]["objects"], 0)  # This count will be outdated.
         for body in (b"old", b"newer"):
             self.ok(self.s3.put("/listed/a/x", body))
-        self.upload("/listed/open", [b"part"])  # This multipart upload stays unfinished.
+        self.begin_multipart("/listed/open", [b"part"])  # This multipart upload stays unfinished.
 
         # The table may show an outdated count only if it marks it, with ~ or ?.
         table = self.run_bucket()
@@ -294,7 +294,7 @@ class SecuredTest(BucketCommandTest):
         headers = md5_header(b"<BucketQuota><Bytes>1</Bytes></BucketQuota>")
         headers.update(self.secret.sign("PUT", self.cluster.url.partition("//")[2], target, headers))
         other = b"<BucketQuota><Bytes>2</Bytes></BucketQuota>"
-        self.refused(fetch("PUT", self.cluster.url + target, other, headers), 400, "BadDigest")
+        self.assert_s3_error(fetch("PUT", self.cluster.url + target, other, headers), 400, "BadDigest")
         self.expect(fetch("PUT", self.cluster.url + target, other, {**headers, **md5_header(other)}), 403)
         self.assertIn(">5120<", self.settings(self.name)["quota"])
 
@@ -303,7 +303,7 @@ class ShardTest(BucketCommandTest, ShardsTest):
     def test_pages_of_buckets_and_changes_over_shards(self):
         store = self.cluster = self.new_store(Shards, **with_endpoint(volumes=1))
         store.join([])
-        self.enter(store.master)
+        self.use_new_bucket(store.master)
         names = ["many", "many-a", *(f"many{n:03d}" for n in range(999))]
         for name in names:
             self.expect(store.put(f"/{name}/x", "1"), 201)
@@ -380,7 +380,7 @@ class OldMasterTest(BucketCommandTest):
             server.argv = from_release(earlier, server.argv)
         self.cluster.volumes[0].start()
         self.cluster.start_master()
-        self.enter(self.cluster.master, account=("root", "secret"))
+        self.use_new_bucket(self.cluster.master, account=("root", "secret"))
         self.run_bucket(self.bucket, "--public", "off", user="root")
 
         # That worked for the empty bucket. An object may have a public ACL, which this master cannot report.

@@ -15,7 +15,7 @@ import shutil
 import time
 from concurrent.futures import ThreadPoolExecutor
 
-from corruption import spoil
+from corruption import replace_with_garbage
 from harness import fetch, free_port
 from masters import MastersTest
 from s3 import S3Test, b64, endpoint_of, files_of, texts, with_endpoint
@@ -83,10 +83,10 @@ class OneMaster(SettingsTest):
                    (tagging({"a": "1"}), {"Content-MD5": "zz"}, "InvalidDigest"),
                    (tagging({"a": "1"}), {"x-amz-checksum-crc32": "AAAAAA=="}, "BadDigest")]
         for body, headers, code in invalid:
-            self.refused(self.s3.put(self.bucket, body, headers, tagging=""), 400, code)
+            self.assert_s3_error(self.s3.put(self.bucket, body, headers, tagging=""), 400, code)
         self.assertEqual(self.tags(), {"größe": "1"})
 
-        self.refused(self.s3.put(self.bucket + "x", tagging({}), tagging=""), 404, "NoSuchBucket")
+        self.assert_s3_error(self.s3.put(self.bucket + "x", tagging({}), tagging=""), 404, "NoSuchBucket")
 
     def test_largest_tag_set(self):
         tags = {"%02d" % number + "字" * 126: "字" * 256 for number in range(50)}
@@ -100,7 +100,7 @@ class OneMaster(SettingsTest):
         self.assertEqual(self.tags(), {"a": "1"})
         body = b"<CreateBucketConfiguration><Tags>%s</Tags></CreateBucketConfiguration>"
         initial = body % tag_elements({"b": "2"}).encode()
-        self.refused(self.s3.put(self.bucket, initial), 409, "BucketAlreadyOwnedByYou")
+        self.assert_s3_error(self.s3.put(self.bucket, initial), 409, "BucketAlreadyOwnedByYou")
 
         # A new bucket does not inherit the settings of a deleted bucket.
         self.expect(self.s3.delete(self.bucket), 204)
@@ -109,7 +109,7 @@ class OneMaster(SettingsTest):
 
         # Invalid initial tags create no bucket, and a request with valid ones can be repeated.
         self.expect(self.s3.delete(self.bucket), 204)
-        self.refused(self.s3.put(self.bucket, body % tag_elements({"": "2"}).encode()), 400, "InvalidTag")
+        self.assert_s3_error(self.s3.put(self.bucket, body % tag_elements({"": "2"}).encode()), 400, "InvalidTag")
         self.expect(self.s3.head(self.bucket), 404)
         for _ in range(2):
             self.ok(self.s3.put(self.bucket, initial))
@@ -134,7 +134,7 @@ class OneMaster(SettingsTest):
 
 class Recovery(SettingsTest, BackupTest):
     def test_rebuild(self):
-        cluster = self.store(volumes=2)
+        cluster = self.start_s3_store(volumes=2)
         self.set_tags({"a": "old"})
         self.set_tags({"a": "new"})
         lost = self.bucket + "-lost"
@@ -148,7 +148,7 @@ class Recovery(SettingsTest, BackupTest):
         stored = {}
         # This prefix matches the settings of both buckets.
         for path in files_of(cluster, SETTINGS_PREFIX + self.bucket):
-            stored[path] = spoil(path, cluster.path("hidden%d" % len(stored)))
+            stored[path] = replace_with_garbage(path, cluster.path("hidden%d" % len(stored)))
         self.assertTrue(stored)
         rebuild = cluster.run_larder("rebuild", "--db", cluster.path("index"), "--replicas", "2",
                                      "--subvolumes", "2", "--volumes", ",".join(cluster.names()),
@@ -161,7 +161,7 @@ class Recovery(SettingsTest, BackupTest):
         with racing():  # Requests must be refused from the first moment.
             cluster.start_master()
         self.assertEqual(self.tags(), 503)
-        self.refused(self.s3.put(self.bucket + "/k", b"v"), 503, "ServiceUnavailable")
+        self.assert_s3_error(self.s3.put(self.bucket + "/k", b"v"), 503, "ServiceUnavailable")
         self.ok(self.s3.put(self.bucket + "-other", b""))
         self.assertEqual(self.tags(bucket=lost), 503)
 
@@ -176,7 +176,7 @@ class Recovery(SettingsTest, BackupTest):
         self.set_tags({"a": "newer"})
 
     def test_restore(self):
-        cluster = self.store(volumes=2)
+        cluster = self.start_s3_store(volumes=2)
         later = self.bucket + "-later"
         self.set_tags({"a": "old"})
         backup, _ = self.backup(cluster)
@@ -187,7 +187,7 @@ class Recovery(SettingsTest, BackupTest):
         # The restored index refuses changes until the repair has found the newer settings.
         self.lose_index(cluster)
         self.start_restored(cluster, backup)
-        self.refused(self.s3.put(self.bucket, tagging({"a": "x"}), tagging=""), 503, "ServiceUnavailable")
+        self.assert_s3_error(self.s3.put(self.bucket, tagging({"a": "x"}), tagging=""), 503, "ServiceUnavailable")
         self.repair(cluster)
         self.wait_for_tags({"a": "new"})
         self.wait_for_tags({"b": "1"}, bucket=later)
@@ -220,7 +220,7 @@ class Sharded(SettingsTest, ShardsTest):
     def test_a_rebuilt_shard_waits_for_the_settings(self):
         store = self.new_store(**with_endpoint(volumes=1))
         second = self.join(store)
-        self.enter(store.master)
+        self.use_new_bucket(store.master)
         bucket = self.bucket_at(1, [1, 2])
         self.set_tags({"a": "1"}, bucket=bucket)
         key = store.key_of(second, bucket + "/k")
@@ -241,7 +241,7 @@ class Sharded(SettingsTest, ShardsTest):
     def test_a_rebuilt_shard_waits_while_another_reads_the_settings(self):
         store = self.new_store(**with_endpoint(volumes=1))
         second = self.join(store)
-        self.enter(store.master)
+        self.use_new_bucket(store.master)
         bucket = self.bucket_at(1, [1, 2])
         self.set_tags({"a": "1"}, bucket=bucket)
         wait_for("the bucket's first, empty settings to be removed",
@@ -253,7 +253,7 @@ class Sharded(SettingsTest, ShardsTest):
 
         # The first shard cannot read the settings after its rebuild, so the second shard keeps refusing.
         [path] = files_of(store, SETTINGS_PREFIX + bucket)
-        spoil(path, store.path("hidden"))
+        replace_with_garbage(path, store.path("hidden"))
         self.lose_and_rebuild(store, store.master, second, exit_status=1)
         os.remove(path)
         with racing():  # Requests must also be refused while the shards reconnect.
@@ -266,7 +266,7 @@ class Sharded(SettingsTest, ShardsTest):
 
     def test_changes_reach_all_shards(self):
         store = self.new_store(**with_endpoint(volumes=1))
-        self.enter(store.master)
+        self.use_new_bucket(store.master)
         self.set_tags({"before": "join"})
         with racing():  # The shard must have the settings as soon as it has joined.
             second = self.join(store)
@@ -279,7 +279,7 @@ class Sharded(SettingsTest, ShardsTest):
             for number, s3 in enumerate(endpoints):
                 self.set_tags({"via": str(number)}, s3, bucket)
                 self.assertEqual([self.tags(each, bucket) for each in endpoints], [{"via": str(number)}] * 2)
-                self.refused(s3.put(bucket, tagging({"": ""}), tagging=""), 400, "InvalidTag")
+                self.assert_s3_error(s3.put(bucket, tagging({"": ""}), tagging=""), 400, "InvalidTag")
 
         # A copy that has reached only one shard, as after a crash, spreads with the heartbeats.
         value = json.dumps({"number": 1, "tagging": tagging({"late": "1"}).decode()})
@@ -296,7 +296,7 @@ class Sharded(SettingsTest, ShardsTest):
         self.ok(self.s3.put(store.key_of(store.master, buckets[0] + "/k"), b"v"))
         second.stop()
         wait_for_log(store.master, "event=down")
-        self.refused(self.s3.put(buckets[0], tagging({"a": "1"}), tagging=""), 503, "ServiceUnavailable")
+        self.assert_s3_error(self.s3.put(buckets[0], tagging({"a": "1"}), tagging=""), 503, "ServiceUnavailable")
         self.assertEqual(self.tags(bucket=buckets[0]), {"via": "1"})
 
 
@@ -308,7 +308,7 @@ class Followers(SettingsTest, MastersTest):
             master.argv += ["--s3", str(free_port())]
         cluster.start_master()
         leader, follower = cluster.writer(), cluster.followers()[0]
-        self.enter(leader)
+        self.use_new_bucket(leader)
 
         # Both masters have a change at once, whichever master received it.
         for number, master in enumerate((leader, follower)):

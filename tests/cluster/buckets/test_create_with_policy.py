@@ -8,7 +8,7 @@ is refused unless that number is still the expected one. "Leftovers" are the set
 longer exists. The tests plant them with PUT /admin/settings/BUCKET, the route through which shards pass
 changes to each other.
 
-store() and enter() point the S3 client `self.s3` at a master. A keyword argument of a request is a query
+start_s3_store() and use_new_bucket() point the S3 client `self.s3` at a master. A keyword argument of a request is a query
 parameter, so policy="" sends ?policy.
 """
 import hashlib
@@ -66,7 +66,7 @@ def create_with_policy(s3, bucket, prefix=""):
 
 class CreationTest(S3Test):
     def assert_no_policy(self, s3, bucket):
-        self.refused(s3.get(bucket, policy=""), 404, "NoSuchBucketPolicy")
+        self.assert_s3_error(s3.get(bucket, policy=""), 404, "NoSuchBucketPolicy")
 
     def delete_bucket(self, s3, bucket):
         self.expect(s3.delete(bucket), 204)
@@ -77,10 +77,10 @@ class CreationTest(S3Test):
             self.ok(create_with_policy(s3, bucket))
             self.assertEqual(self.ok(s3.get(bucket, policy="")).body, policy(bucket))
         self.expect(s3.put(bucket, policy(bucket, "a/"), policy=""), 204)
-        self.refused(create_with_policy(s3, bucket), *EXISTS)
+        self.assert_s3_error(create_with_policy(s3, bucket), *EXISTS)
         self.assertEqual(s3.get(bucket, policy="").body, policy(bucket, "a/"))
         self.expect(s3.delete(bucket, policy=""), 204)
-        self.refused(create_with_policy(s3, bucket), *EXISTS)
+        self.assert_s3_error(create_with_policy(s3, bucket), *EXISTS)
         self.assert_no_policy(s3, bucket)
 
         # The same holds for a name that was used before, whose settings no longer have the number 0.
@@ -88,7 +88,7 @@ class CreationTest(S3Test):
         self.ok(create_with_policy(s3, bucket))
         self.delete_bucket(s3, bucket)
         self.ok(s3.put(bucket))
-        self.refused(create_with_policy(s3, bucket), *EXISTS)
+        self.assert_s3_error(create_with_policy(s3, bucket), *EXISTS)
         self.assert_no_policy(s3, bucket)
 
     def check_one_winner(self, endpoints, bucket):
@@ -150,7 +150,7 @@ class CreationTest(S3Test):
         # The leftover policy keeps the bucket visible, but the bucket accepts no further setting.
         self.ok(self.s3.head(bucket))
         self.assertEqual(self.ok(self.s3.get("/")).body.count(listed), 1)
-        self.refused(self.s3.put(bucket, OTHER_SETTINGS["versioning"], versioning=""), 404, "NoSuchBucket")
+        self.assert_s3_error(self.s3.put(bucket, OTHER_SETTINGS["versioning"], versioning=""), 404, "NoSuchBucket")
         self.assertEqual(self.s3.get(bucket, policy="").body, policy(bucket))
 
         self.expect(self.s3.delete(bucket), 204)
@@ -158,7 +158,7 @@ class CreationTest(S3Test):
         self.assertNotIn(listed, self.ok(self.s3.get("/")).body)
         # A repeated deletion also stops the requests that found the bucket before the first one.
         before = settings_number(store, bucket)
-        self.refused(self.s3.delete(bucket), 404, "NoSuchBucket")
+        self.assert_s3_error(self.s3.delete(bucket), 404, "NoSuchBucket")
         self.assertGreater(settings_number(store, bucket), before)
         self.expect(fetch("PUT", store.master.url + bucket + "/key", b"v", follow=True), 201)
         self.assert_private(bucket)
@@ -238,10 +238,10 @@ class CreationTest(S3Test):
 
 class OneMaster(CreationTest):
     def test_a_deleted_bucket_gets_no_grants(self):
-        self.check_late_grants(self.store(volumes=1), "/photos")
+        self.check_late_grants(self.start_s3_store(volumes=1), "/photos")
 
     def test_no_setting_outlives_a_simultaneous_deletion(self):
-        self.store(volumes=1)
+        self.start_s3_store(volumes=1)
         with ThreadPoolExecutor() as pool:
             for step, (setting, body) in enumerate(list(OTHER_SETTINGS.items()) * 20):
                 self.ok(self.s3.put("/photos"))
@@ -252,7 +252,7 @@ class OneMaster(CreationTest):
                 self.expect(change.result(), 200, 404)
 
     def test_a_created_bucket_keeps_its_lock_beside_a_deletion(self):
-        self.store(volumes=1)
+        self.start_s3_store(volumes=1)
         lock = {"x-amz-bucket-object-lock-enabled": "true"}
         with ThreadPoolExecutor() as pool:
             for step in range(40):
@@ -265,7 +265,7 @@ class OneMaster(CreationTest):
                 self.expect(self.s3.delete("/photos"), 204, 404)
 
     def test_a_repeated_deletion_removes_all_leftovers(self):
-        store = self.store(volumes=1)
+        store = self.start_s3_store(volumes=1)
         for setting, body in OTHER_SETTINGS.items():
             body = body.decode().replace("<Rule>", "<Rule><ID>a</ID>")
             leftover = json.dumps({setting: body}).encode()
@@ -277,31 +277,31 @@ class OneMaster(CreationTest):
             self.expect(self.s3.delete("/photos"), 204)
 
     def test_a_bucket_is_visible_while_its_policy_is_in_force(self):
-        self.check_incomplete_deletion(self.store(volumes=1), "/photos")
+        self.check_incomplete_deletion(self.start_s3_store(volumes=1), "/photos")
 
     def test_a_policy_can_be_changed_on_condition(self):
-        self.store(volumes=1)
+        self.start_s3_store(volumes=1)
         self.check_conditions([self.s3], "/photos")
 
     def test_a_new_bucket_inherits_no_policy(self):
-        self.check_leftovers(self.store(volumes=1).master, "/photos")
+        self.check_leftovers(self.start_s3_store(volumes=1).master, "/photos")
 
     def test_a_removal_stops_a_creation_in_progress(self):
-        self.check_removals_overtake(self.store(volumes=1), "/photos")
+        self.check_removals_overtake(self.start_s3_store(volumes=1), "/photos")
 
     def test_only_a_missing_bucket_gets_the_policy(self):
-        store = self.store(volumes=1)
+        store = self.start_s3_store(volumes=1)
         self.check_only_a_missing_bucket_is_opened(self.s3, "/photos")
         self.check_one_winner([self.s3], "/contested")
         # A bucket that a native PUT has created implicitly exists too.
         self.expect(fetch("PUT", store.master.url + "/native/key", b"v", follow=True), 201)
-        self.refused(create_with_policy(self.s3, "/native"), *EXISTS)
+        self.assert_s3_error(create_with_policy(self.s3, "/native"), *EXISTS)
         self.assert_no_policy(self.s3, "/native")
 
     def test_both_permissions_are_needed(self):
         secret = Secret().options
-        store = self.store("--credentials", file_with("%s %s keys\n" % ROOT), *secret,
-                           volume_options=secret, account=ROOT, volumes=1)
+        store = self.start_s3_store("--credentials", file_with("%s %s keys\n" % ROOT), *secret,
+                                    volume_options=secret, account=ROOT, volumes=1)
 
         def run_key(*args, **options):
             root_key = {"LARDER_ACCESS_KEY": ROOT[0], "LARDER_SECRET_KEY": ROOT[1]}
@@ -319,21 +319,21 @@ class OneMaster(CreationTest):
             self.expect(self.s3.head("/photos"), 200 if status == 200 else 404)
 
     def test_a_refused_request_creates_nothing(self):
-        store = self.store(*credentials(self), account=ROOT, volumes=1)
+        store = self.start_s3_store(*credentials(self), account=ROOT, volumes=1)
         # ANN may write only below /home/ann/, READER may only read, and None is anonymous.
         for account in ANN, READER, None:
-            self.refused(create_with_policy(endpoint_of(store.master, account=account), "/home"), 403,
-                         "AccessDenied")
+            self.assert_s3_error(create_with_policy(endpoint_of(store.master, account=account), "/home"), 403,
+                                 "AccessDenied")
         for body in b"", b"{", policy("/other"):
-            self.refused(self.s3.put("/home", body, create_with_policy=""), 400, "MalformedPolicy")
+            self.assert_s3_error(self.s3.put("/home", body, create_with_policy=""), 400, "MalformedPolicy")
         self.expect(self.s3.head("/home"), 404)
-        self.refused(create_with_policy(self.s3, "/a_b"), 400, "InvalidBucketName")
+        self.assert_s3_error(create_with_policy(self.s3, "/a_b"), 400, "InvalidBucketName")
 
 
 class Sharded(CreationTest, ShardsTest):
     def test_every_shard_creates_buckets(self):
         store = self.new_store(**with_endpoint(volumes=1))
-        self.enter(store.master)
+        self.use_new_bucket(store.master)
         second = store.join(["--s3", str(free_port())])
         endpoints = [self.s3, endpoint_of(second)]
         # `shard` stores the settings of the buckets in `names`, and `other` is the other shard's master.
@@ -365,7 +365,7 @@ class Sharded(CreationTest, ShardsTest):
 
     def test_a_shard_of_1_3_0_still_stores_policies(self):
         store = self.new_store(**with_endpoint(volumes=1))
-        self.enter(store.master)
+        self.use_new_bucket(store.master)
         second = store.join(["--s3", str(free_port())])
         second.stop()
         second.argv[0] = f"{build_release(RELEASE_1_3)}/larder-master"
@@ -411,7 +411,7 @@ class Followers(CreationTest, MastersTest):
             master.stop()
             master.argv += ["--s3", str(free_port())]
         store.start_master()
-        self.enter(store.writer())
+        self.use_new_bucket(store.writer())
         follower = store.followers()[0]
         self.check_only_a_missing_bucket_is_opened(endpoint_of(follower), "/photos")
         self.ok(fetch("PUT", follower.url + "/admin/buckets/logs?create-with-policy", policy("/logs"),

@@ -10,7 +10,7 @@ argument of a request is a query parameter.
 from harness import fetch
 from s3 import text
 from s3_stores import ROOT, ShardedS3Test, basic, credentials
-from sessions import Session, ask, policy, statement
+from sessions import Session, assume_role, policy, statement
 from waiting import wait_for
 
 ENCRYPTION_HEADER = "x-amz-server-side-encryption"
@@ -37,8 +37,8 @@ class Encryption(ShardedS3Test):
         return {self.ok(response).headers.get(ENCRYPTION_HEADER) for response in responses}
 
     def test_confirmed_only_while_all_disks_are_encrypted(self):
-        store = self.store(volumes=2, volume_options=["--encrypted-disks"])
-        self.refused(self.s3.get(self.bucket, encryption=""), 404, NOT_FOUND)
+        store = self.start_s3_store(volumes=2, volume_options=["--encrypted-disks"])
+        self.assert_s3_error(self.s3.get(self.bucket, encryption=""), 404, NOT_FOUND)
         wait_for("the volumes have declared their encryption", lambda: self.configure(AES).status == 200)
 
         # A rule for AES256 is stored with its options. KMS and malformed rules are refused.
@@ -47,11 +47,11 @@ class Encryption(ShardedS3Test):
                                "<BlockedEncryptionTypes><EncryptionType>SSE-C</EncryptionType>"
                                "</BlockedEncryptionTypes>"))
         for rule in (METHOD % ("aws:kms", ""), METHOD % ("AES256", "<KMSMasterKeyID>k</KMSMasterKeyID>")):
-            self.refused(self.configure(rule), 501, "NotImplemented")
+            self.assert_s3_error(self.configure(rule), 501, "NotImplemented")
         for rule in ("<Other/>", "<ApplyServerSideEncryptionByDefault/>",
                      AES + "</Rule><Rule>" + AES,  # This makes two rules.
                      AES + "<BucketKeyEnabled>maybe</BucketKeyEnabled>"):
-            self.refused(self.configure(rule), 400, "MalformedXML")
+            self.assert_s3_error(self.configure(rule), 400, "MalformedXML")
         stored = self.ok(self.s3.get(self.bucket, encryption=""))
         self.assertEqual(text(stored, "Rule/ApplyServerSideEncryptionByDefault/SSEAlgorithm"), "AES256")
         self.assertEqual(text(stored, "Rule/BucketKeyEnabled"), "true")
@@ -59,12 +59,12 @@ class Encryption(ShardedS3Test):
 
         # Every response confirms the encryption.
         self.assertEqual(self.confirmations(self.bucket + "/k"), {"AES256"})
-        self.refused(self.s3.put(self.bucket + "/k", b"v", {ENCRYPTION_HEADER: "aws:kms"}), 501,
-                     "NotImplemented")
+        self.assert_s3_error(self.s3.put(self.bucket + "/k", b"v", {ENCRYPTION_HEADER: "aws:kms"}), 501,
+                             "NotImplemented")
 
         # The rule can be deleted and set again.
         self.expect(self.s3.delete(self.bucket, encryption=""), 204)
-        self.refused(self.s3.get(self.bucket, encryption=""), 404, NOT_FOUND)
+        self.assert_s3_error(self.s3.get(self.bucket, encryption=""), 404, NOT_FOUND)
         self.ok(self.configure(AES))
 
         # As soon as one volume lacks the option, nothing is confirmed any more.
@@ -74,7 +74,7 @@ class Encryption(ShardedS3Test):
         wait_for("the volume's report", lambda: self.s3.get(self.bucket, encryption="").status == 404)
         store.settle()
         refusal = self.configure(AES)
-        self.refused(refusal, 501, "NotImplemented")
+        self.assert_s3_error(refusal, 501, "NotImplemented")
         self.assertIn("--encrypted-disks", text(refusal, "Message"))
         self.assertEqual(self.confirmations(self.bucket + "/k"), {None})
         self.expect(self.s3.delete(self.bucket, encryption=""), 204)
@@ -104,25 +104,25 @@ class Policies(ShardedS3Test):
 
         for headers in denied:
             for response in attempts(headers):
-                self.refused(response, 403, "AccessDenied")
+                self.assert_s3_error(response, 403, "AccessDenied")
         for headers in allowed:
             *_, created = map(self.ok, attempts(headers))
             upload = text(created, "UploadId")
             self.ok(s3.copy(self.bucket + "/source", key, uploadId=upload, partNumber=1))
             self.ok(s3.put(key, b"part", uploadId=upload, partNumber=1))
             self.ok(s3.complete(key, upload, [b"part"]))
-            self.has(key, b"part")
+            self.assert_object(key, b"part")
 
     def test_accepted_only_with_encrypted_disks_but_always_enforced(self):
-        store = self.store(*credentials(self), account=ROOT, volumes=1, volume_options=["--encrypted-disks"])
+        store = self.start_s3_store(*credentials(self), account=ROOT, volumes=1, volume_options=["--encrypted-disks"])
         key = self.bucket + "/k"
         asking = [{ENCRYPTION_HEADER: "AES256"}, {ENCRYPTION_HEADER: "aes256"}]
         not_asking = [{}, {ENCRYPTION_HEADER: ""}]
         self.ok(self.s3.put(self.bucket + "/source", b"v"))
-        # This session policy allows only uploads that ask for encryption. ask() sends an AssumeRole, which
+        # This session policy allows only uploads that ask for encryption. assume_role() sends an AssumeRole, which
         # accepts the condition once the volume has declared its encryption.
         narrow = policy(self.rule("Allow", "StringEquals", "AES256"), statement("s3:GetObject", "*"))
-        wait_for("the volume's report", lambda: ask(self.s3, Policy=narrow).status == 200)
+        wait_for("the volume's report", lambda: assume_role(self.s3, Policy=narrow).status == 200)
         session = Session.of(self.s3, Policy=narrow)
 
         # A policy can deny the uploads that ask for encryption, or those that do not.
@@ -146,7 +146,7 @@ class Policies(ShardedS3Test):
         store.volumes[0].argv.remove("--encrypted-disks")
         store.volumes[0].start()
         store.start_master()
-        for refusal in self.deny("StringNotEquals", "AES256"), ask(self.s3, Policy=narrow):
+        for refusal in self.deny("StringNotEquals", "AES256"), assume_role(self.s3, Policy=narrow):
             self.assertRegex(self.expect(refusal, 501).body.decode(),
                              ENCRYPTION_HEADER + ".*--encrypted-disks")
         root_key = {"LARDER_ACCESS_KEY": ROOT[0], "LARDER_SECRET_KEY": ROOT[1]}

@@ -77,7 +77,7 @@ class FailedDeletionTest(S3Test, ShardsTest):
         """Returns a store, the gate of its shard 2, and a bucket with a policy and versioning. Shard 1 stores
         the bucket's settings, and `marker_shard` stores its marker. Shard 2 runs `release`, if given."""
         store = self.new_store(**with_endpoint(volumes=1))
-        self.enter(store.master)
+        self.use_new_bucket(store.master)
 
         gate = self.enterContext(Gate())
         shard = store.new_shard(["--advertise", gate.address])
@@ -114,7 +114,7 @@ class FailedDeletionTest(S3Test, ShardsTest):
 
     def test_a_policy_that_was_deleted_meanwhile_does_not_return(self):
         bucket = self.change_during_failed_deletion(lambda bucket: self.s3.delete(bucket, policy=""))
-        self.refused(self.s3.get(bucket, policy=""), 404, "NoSuchBucketPolicy")
+        self.assert_s3_error(self.s3.get(bucket, policy=""), 404, "NoSuchBucketPolicy")
 
     def protect(self, bucket):
         """Gives the bucket more settings, and returns all of its settings."""
@@ -165,7 +165,7 @@ class FailedDeletionTest(S3Test, ShardsTest):
         store, gate, bucket = self.start(marker_shard=1)
         settings = self.protect(bucket)
         self.expect(fetch("PUT", store.master.url + "/other/source", b"value", follow=True), 201)
-        uploads = {key: self.upload(key, [b"part"]) for key in self.key_per_shard(bucket)}
+        uploads = {key: self.begin_multipart(key, [b"part"]) for key in self.key_per_shard(bucket)}
 
         # While the deletion is in progress, every write is refused and the settings remain.
         with self.paused_deletion(store, gate, bucket) as deletion:
@@ -175,7 +175,7 @@ class FailedDeletionTest(S3Test, ShardsTest):
                                  self.s3.post(key, uploads="")):
                     self.assertIn(b"<Code>SlowDown</Code>", response.body)
                 self.expect(fetch("PUT", store.master.url + key, b"value", follow=True), 503)
-            self.refused(self.s3.delete(bucket), 503, "SlowDown")
+            self.assert_s3_error(self.s3.delete(bucket), 503, "SlowDown")
             self.assertEqual(self.settings(bucket), settings)
 
         # After the deletion has failed, the default retention still applies to the uploads.
@@ -191,7 +191,7 @@ class FailedDeletionTest(S3Test, ShardsTest):
         gate.marked = True  # The gate then holds the first search, which precedes the mark.
         with self.paused_deletion(store, gate, bucket, succeeds=True) as deletion:
             self.ok(self.s3.put(key, b"value"))
-        self.refused(deletion.result(), 409, "BucketNotEmpty")
+        self.assert_s3_error(deletion.result(), 409, "BucketNotEmpty")
         self.assertEqual(self.settings(bucket), settings)
         self.assertEqual(self.ok(self.s3.head(key)).headers[MODE], "COMPLIANCE")
         self.ok(self.s3.put(key, b"value"))
@@ -259,7 +259,7 @@ class LeftMarkTest(LockTest, MastersTest):
         self.is_locked(self.put())
 
     def test_a_rebuild_finds_the_mark(self):
-        cluster = self.store(volumes=1)
+        cluster = self.start_s3_store(volumes=1)
         self.leave_mark(cluster.master)
 
         cluster.master.kill()
@@ -270,7 +270,7 @@ class LeftMarkTest(LockTest, MastersTest):
         self.await_undo(cluster.master)
 
     def test_an_upgraded_master_finds_the_mark_of_1_5_0(self):
-        cluster = self.store(volumes=1)
+        cluster = self.start_s3_store(volumes=1)
         cluster.master.stop()
         cluster.master.argv = from_release(build_release(RELEASE_1_5), cluster.master.argv)
         cluster.start_master()
@@ -284,7 +284,7 @@ class LeftMarkTest(LockTest, MastersTest):
     def test_a_new_leader_finds_the_mark(self):
         cluster = self.new_masters(masters=2, volumes=1)
         leader, follower = cluster.writer(), cluster.followers()[0]
-        self.enter(follower)  # `self.s3` now uses the master that will become the leader.
+        self.use_new_bucket(follower)  # `self.s3` now uses the master that will become the leader.
         self.leave_mark(leader)
         leader.stop()
         self.await_undo(follower)

@@ -51,7 +51,7 @@ class ForeignRuleTest(S3Test):
         cls.secret = secret
 
     def setUp(self):
-        self.enter(self.cluster.master, account=("root", "secret"))
+        self.use_new_bucket(self.cluster.master, account=("root", "secret"))
         self.name, self.nobody = self.bucket[1:], endpoint_of(self.cluster.master)
         self.user = User(self.enterContext(Console(self.cluster, "--login", *self.secret)), "root", "secret")
         for key in "/a", "/pub/a":

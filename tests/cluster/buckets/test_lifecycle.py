@@ -23,7 +23,7 @@ from waiting import wait_for, wait_for_log
 
 class OneMaster(LifecycleTest):
     def test_filters_and_uploads(self):
-        store = self.store(*SHORT_DAY, volumes=1)
+        store = self.start_s3_store(*SHORT_DAY, volumes=1)
         for name in ("age/1", "date/1", "future/1", "off/1", "old/1", "tag/plain", "tag/later"):
             self.put(name)
         for name in ("tag/first", "tag/removed"):
@@ -34,7 +34,7 @@ class OneMaster(LifecycleTest):
         self.ok(self.s3.put(self.bucket + "/tag/later",
                             b"<Tagging><TagSet>%s</TagSet></Tagging>" % TAG.encode(),
                             tagging=""))
-        uploads = {name: self.upload(self.bucket + "/" + name, [b"part"])
+        uploads = {name: self.begin_multipart(self.bucket + "/" + name, [b"part"])
                    for name in ("age/u", "old/u", "up/u")}
 
         self.set_rules(
@@ -58,7 +58,7 @@ class OneMaster(LifecycleTest):
         wait_for("a later pass", lambda: self.s3.head(self.bucket + "/age/2").status == 404)
 
     def test_versions_and_locks(self):
-        store = self.store(*SHORT_DAY, volumes=1)
+        store = self.start_s3_store(*SHORT_DAY, volumes=1)
         self.bucket += "-locked"
         self.ok(self.s3.put(self.bucket, b"", {"x-amz-bucket-object-lock-enabled": "true"}))
         self.put("all")
@@ -86,7 +86,7 @@ class OneMaster(LifecycleTest):
 
 class Recovery(LifecycleTest, BackupTest):
     def test_rebuild(self):
-        store = self.store(volumes=1)  # Days have their real length at first, so nothing expires yet.
+        store = self.start_s3_store(volumes=1)  # Days have their real length at first, so nothing expires yet.
         for name in ("a-lost", "b-tagged"):
             self.put(name, headers=TAGGED)
         self.put("c-plain")
@@ -109,7 +109,7 @@ class Recovery(LifecycleTest, BackupTest):
                          [404, 200])
 
     def test_restored_rules_are_not_used(self):
-        store = self.store(volumes=1)
+        store = self.start_s3_store(volumes=1)
         self.put("kept")
         self.put("other")
         self.set_rules(rule(days(1), "kept"))
@@ -128,7 +128,7 @@ class Recovery(LifecycleTest, BackupTest):
 class Sharded(LifecycleTest, ShardsTest):
     def test_each_shard_expires_its_keys(self):
         store = self.new_store(**with_endpoint(*SHORT_DAY, volumes=1))
-        self.enter(store.master)
+        self.use_new_bucket(store.master)
         store.join([])
         self.set_rules(rule(days(99999) + abort(99999)), rule(days(2) + abort(1), "short/"))
         self.assertEqual({owner(f"{self.bucket}/short/{number}", [1, 2]) for number in range(8)}, {1, 2})
@@ -150,7 +150,7 @@ class Clustered(LifecycleTest, MastersTest):
             master.argv += ["--s3", str(free_port())]
         store.start_master()
         leader, follower = store.writer(), store.followers()[0]
-        self.enter(follower)
+        self.use_new_bucket(follower)
         self.put("k")
         # Days have their real length here, so the second rule shows only in the responses' headers.
         self.set_rules(rule(PAST, "k"), rule(days(1) + abort(1)))

@@ -44,7 +44,7 @@ class QuotaTest(S3Test):
         self.wait_for_usage(master, used)
 
     def assert_over_quota(self, response):
-        self.refused(response, 403, "QuotaExceeded")
+        self.assert_s3_error(response, 403, "QuotaExceeded")
 
 
 class Enforcement(QuotaTest):
@@ -54,34 +54,34 @@ class Enforcement(QuotaTest):
 
     def setUp(self):
         self.master = self.cluster.master
-        self.enter(self.master)
+        self.use_new_bucket(self.master)
         self.object_key = self.bucket + "/k"
 
     def test_documents(self):
-        self.refused(self.s3.get(self.bucket, quota=""), 404, "NoSuchQuotaConfiguration")
+        self.assert_s3_error(self.s3.get(self.bucket, quota=""), 404, "NoSuchQuotaConfiguration")
         # White space around the number is accepted, and so is UTF-16.
         self.ok(self.s3.put(self.bucket, quota("\n 1000 \n").decode().encode("utf-16"), quota=""))
         # The size must be a plain positive integer below 2**63.
         for size in ("0", "-1", "10G", "1.5", "1 0", "", 2 ** 63, "9" * 30):
-            self.refused(self.s3.put(self.bucket, quota(size), quota=""), 400, "InvalidArgument")
+            self.assert_s3_error(self.s3.put(self.bucket, quota(size), quota=""), 400, "InvalidArgument")
         for body in (b"", b"<BucketQuota/>", b"<Other/>", quota("1</Bytes><Bytes>2")):
-            self.refused(self.s3.put(self.bucket, body, quota=""), 400, "MalformedXML")
+            self.assert_s3_error(self.s3.put(self.bucket, body, quota=""), 400, "MalformedXML")
         self.assertEqual(int(text(self.ok(self.s3.get(self.bucket, quota="")), "Bytes")), 1000)
         self.expect(self.s3.delete(self.bucket, quota=""), 204)
-        self.refused(self.s3.get(self.bucket, quota=""), 404, "NoSuchQuotaConfiguration")
+        self.assert_s3_error(self.s3.get(self.bucket, quota=""), 404, "NoSuchQuotaConfiguration")
 
     def test_the_native_port_heeds_headers_in_the_query(self):
         # /admin/buckets offers S3's bucket requests on the native port. The checksum below is wrong.
         url = self.master.url + "/admin/buckets" + self.bucket + "?quota&x-amz-checksum-crc32="
         self.assertIn(b"BadDigest", self.expect(fetch("PUT", url + "AAAAAQ%3D%3D", quota(5)), 400).body)
-        self.refused(self.s3.get(self.bucket, quota=""), 404, "NoSuchQuotaConfiguration")
+        self.assert_s3_error(self.s3.get(self.bucket, quota=""), 404, "NoSuchQuotaConfiguration")
 
     def test_every_way_of_adding_bytes_is_refused(self):
         cluster = self.cluster
         new = self.bucket + "/new"
         self.ok(self.s3.put(self.object_key, b"x" * 60))
         self.set_quota(self.master, 100, used=60)
-        upload = self.upload(new)
+        upload = self.begin_multipart(new)
 
         # Only 40 bytes are left, so both APIs refuse 41.
         for request in (lambda: self.s3.put(new, b"x" * 41), lambda: self.s3.copy(self.object_key, new),
@@ -195,12 +195,12 @@ class Enforcement(QuotaTest):
         self.assertEqual(self.usage(self.master), 100)
 
     def test_parts_count_until_their_upload_ends(self):
-        abandoned = self.upload(self.bucket + "/abandoned", [b"x" * 7])
+        abandoned = self.begin_multipart(self.bucket + "/abandoned", [b"x" * 7])
         size = len(PART) + 10
         self.set_quota(self.master, size, used=7)
 
         # The parts fill the quota exactly. A part can be replaced, but nothing can be added.
-        upload = self.upload(self.object_key, [PART, b"end"])
+        upload = self.begin_multipart(self.object_key, [PART, b"end"])
         self.ok(self.s3.put(self.object_key, b"END", uploadId=upload, partNumber=2))
         self.assert_over_quota(self.s3.put(self.bucket + "/more", b"x"))
 
@@ -247,13 +247,13 @@ class Enforcement(QuotaTest):
 
 class Permissions(QuotaTest):
     def test_only_an_admin_of_the_whole_store_changes_a_quota(self):
-        cluster = self.store("--credentials", file_with(ACCOUNTS), account=ROOT, volumes=1)
+        cluster = self.start_s3_store("--credentials", file_with(ACCOUNTS), account=ROOT, volumes=1)
         self.set_quota(cluster.master, 100)
         policy = {"Version": "2012-10-17", "Statement": [{
             "Effect": "Allow", "Principal": "*", "Action": "s3:*",
             "Resource": ["arn:aws:s3:::" + self.bucket[1:] + tail for tail in ("", "/*")]}]}
         self.expect(self.s3.put(self.bucket, json.dumps(policy).encode(), policy=""), 204)
-        upload = self.upload(self.bucket + "/k")
+        upload = self.begin_multipart(self.bucket + "/k")
 
         # Even a policy that allows everything lets other clients only read the quota, and not delete the
         # bucket.
@@ -262,7 +262,7 @@ class Permissions(QuotaTest):
             self.assertEqual(text(self.ok(s3.get(self.bucket, quota="")), "Bytes"), "100")
             for response in (s3.put(self.bucket, quota(200), quota=""), s3.delete(self.bucket, quota=""),
                              s3.delete(self.bucket)):
-                self.refused(response, 403, "AccessDenied")
+                self.assert_s3_error(response, 403, "AccessDenied")
                 self.assertIn("admin permission for the whole store", text(response, "Message"))
             self.assert_over_quota(s3.put(self.bucket + "/k", b"x" * 101))
         # The refused deletions have not aborted the open upload.
@@ -315,7 +315,7 @@ class Followers(QuotaTest, MastersTest):
         cluster.volumes[0].start()
         cluster.start_master()
         leader, follower = cluster.writer(), cluster.followers()[0]
-        self.enter(leader)
+        self.use_new_bucket(leader)
 
         # The follower learns the usage.
         self.set_quota(follower, 100)

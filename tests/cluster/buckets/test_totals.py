@@ -27,7 +27,7 @@ def wait_until_current(get):
 class BucketTest(S3Test):
     def test_figures_and_permissions(self):
         accounts = file_with("root secret admin\nreader secret read\nother secret read /other/\n")
-        store = self.store("--credentials", accounts, account=("root", "secret"), volumes=1)
+        store = self.start_s3_store("--credentials", accounts, account=("root", "secret"), volumes=1)
 
         def ask(name, path):
             return fetch("GET", store.url + path, None, basic(name + ":secret"))
@@ -41,7 +41,7 @@ class BucketTest(S3Test):
         for key, body in (("/a/x", b"old"), ("/a/x", b"newer"), ("/gone/x", b"deleted")):
             self.ok(self.s3.put(self.bucket + key, body))
         self.expect(self.s3.delete(self.bucket + "/gone/x"), 204)
-        self.upload(self.bucket + "/open/x", [b"part"])
+        self.begin_multipart(self.bucket + "/open/x", [b"part"])
 
         # An administrator sees objects, old versions and uploads.
         # The object is "newer", and the old versions are "old" and "deleted".

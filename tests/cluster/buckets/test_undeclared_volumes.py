@@ -26,7 +26,7 @@ class Undeclared(ShardedS3Test):
                  lambda: text in cluster.run_larder("status", exit_status=ANY).stdout)
 
     def test_a_new_volume_is_refused(self):
-        cluster = self.store(volumes=1, volume_options=["--encrypted-disks"])
+        cluster = self.start_s3_store(volumes=1, volume_options=["--encrypted-disks"])
         self.encrypt_bucket()
         # With --master, the volume asks to join automatically, and logs the refusal.
         plain = cluster.new_volume(options=[*UNENCRYPTED, "--master", cluster.master.address])
@@ -56,7 +56,7 @@ class Undeclared(ShardedS3Test):
         cluster.run_larder("add-volume", "--replace", member.address)
 
     def test_a_listed_volume_stays_empty(self):
-        cluster = self.store(volumes=1, volume_options=["--encrypted-disks"])
+        cluster = self.start_s3_store(volumes=1, volume_options=["--encrypted-disks"])
         self.encrypt_bucket()
         cluster.master.stop()
         plain, webdav = cluster.new_volume(options=UNENCRYPTED), cluster.new_volume(nginx=True)

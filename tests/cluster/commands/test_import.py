@@ -1,6 +1,6 @@
 """`larder import` from another larder: what arrives, what a second run changes, and what it refuses.
 
-give() and give_parts() write to the source, whose client is `self.source`. `self.s3` is the client of the
+put_at_source() and give_parts() write to the source, whose client is `self.source`. `self.s3` is the client of the
 destination, which the tests call "larder". run_import() runs the command, checks its exit `status` and the
 named rows of its summary, and returns the output. "updated" counts objects whose tags or lock were changed in
 place, and "kept" counts objects that were left alone because they had changed in larder. relay() returns the
@@ -33,7 +33,7 @@ class Import(ImportTest, ShardedS3Test):
         self.source, self.source_bucket = self.s3, self.bucket
 
     def destination(self, *options, account=None):
-        """Starts the store to import into, whose client is `self.s3`. give() writes to the source."""
+        """Starts the store to import into, whose client is `self.s3`. put_at_source() writes to the source."""
         self.receiver = Receiver(self)
         webhooks = "--webhooks", targets_file(app=self.receiver)
         store = self.new_cluster(**with_endpoint(*webhooks, *options, volumes=1))
@@ -45,9 +45,9 @@ class Import(ImportTest, ShardedS3Test):
         names = *ODD_KEYS, "/leading", "a//b", "../up", ".", "k" * 1024
         keys = [f"{self.source_bucket}/{name}" for name in names]
         for key in keys:
-            self.give(key, key.encode(), HEADERS)
-        self.give(self.source_bucket + "/nothing")
-        self.give(self.source_bucket + "/large", PART)
+            self.put_at_source(key, key.encode(), HEADERS)
+        self.put_at_source(self.source_bucket + "/nothing")
+        self.put_at_source(self.source_bucket + "/large", PART)
         self.give_parts(self.source_bucket + "/parts", [PART + b"x", PART, b"end"], HEADERS)
         return keys + [self.source_bucket + name for name in ("/nothing", "/large", "/parts")]
 
@@ -60,7 +60,7 @@ class Import(ImportTest, ShardedS3Test):
 
         # The second run copies only what has changed.
         for key in keys[:8]:
-            self.give(key, b"new")
+            self.put_at_source(key, b"new")
         self.run_import(copied=8, unchanged=len(keys) - 8)
         self.assert_arrived(*keys[:8])
 
@@ -70,7 +70,7 @@ class Import(ImportTest, ShardedS3Test):
 
     def test_a_source_with_tls(self):
         self.destination()
-        self.give(self.bucket + "/small", b"x", HEADERS)
+        self.put_at_source(self.bucket + "/small", b"x", HEADERS)
         self.give_parts(self.bucket + "/parts", [PART, b"end"])
         authority = Authority()
         url = self.relay(lambda _, body: body, authority.issue())
@@ -91,13 +91,13 @@ class Import(ImportTest, ShardedS3Test):
         self.destination()
         keys = [self.source_bucket + name for name in ("/both", "/first")]
         for key in keys:
-            self.give(key, b"first")
+            self.put_at_source(key, b"first")
         self.run_import(copied=2)
 
         first = self.source
         self.source = endpoint_of(self.new_cluster(**with_endpoint(volumes=1)).master)
-        self.give(self.source_bucket)
-        self.give(keys[0], b"second")
+        self.put_at_source(self.source_bucket)
+        self.put_at_source(keys[0], b"second")
         self.assertIn("another URL", self.run_import("--delete", status=1, copied=0, deleted=0))
 
         self.source = first
@@ -107,7 +107,7 @@ class Import(ImportTest, ShardedS3Test):
         self.destination()
         public = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject",
                   "Resource": f"arn:aws:s3:::{self.source_bucket[1:]}/*"}
-        self.give(self.source_bucket, json.dumps({"Statement": [public]}).encode(), policy="")
+        self.put_at_source(self.source_bucket, json.dumps({"Statement": [public]}).encode(), policy="")
         self.run_import()
 
         self.expect(self.source.request("DELETE", self.source_bucket, policy=""), 204)
@@ -132,20 +132,20 @@ class Import(ImportTest, ShardedS3Test):
     def test_an_import_by_an_earlier_release_continues(self):
         self.destination()
         for name in ("/same", "/changed", "/ours"):
-            self.give(self.bucket + name, b"old")
+            self.put_at_source(self.bucket + name, b"old")
         self.run_import(programs=build_release(RELEASE_1_3), copied=3)
 
         self.ok(self.s3.put(self.bucket + "/ours", b"our"))
-        self.give(self.bucket + "/changed", b"new")
+        self.put_at_source(self.bucket + "/changed", b"new")
         self.run_import(status=1, copied=1, unchanged=1, kept=1)
         self.assert_arrived(self.bucket + "/same", self.bucket + "/changed")
-        self.has(self.bucket + "/ours", b"our")
+        self.assert_object(self.bucket + "/ours", b"our")
 
     def test_a_second_run_keeps_what_was_written_to_larder(self):
         store = self.destination()
         bucket = self.bucket
         for name in "bytes tags type same gone ours both retagged rewritten gone-but-ours".split():
-            self.give(f"{bucket}/{name}", b"old")
+            self.put_at_source(f"{bucket}/{name}", b"old")
         self.run_import("--dry-run", to_copy=10)
         self.expect(self.s3.head(bucket), 404)
         self.run_import(copied=10)
@@ -158,9 +158,9 @@ class Import(ImportTest, ShardedS3Test):
 
         # Other clients change some in the source.
         for name in ("/bytes", "/both", "/retagged", "/rewritten"):
-            self.give(bucket + name, b"new")
-        self.give(bucket + "/tags", tagging(b"new"), tagging="")
-        self.give(bucket + "/type", b"old", {"content-type": "text/new"})
+            self.put_at_source(bucket + name, b"new")
+        self.put_at_source(bucket + "/tags", tagging(b"new"), tagging="")
+        self.put_at_source(bucket + "/type", b"old", {"content-type": "text/new"})
         for name in ("/gone", "/gone-but-ours"):
             self.expect(self.source.delete(bucket + name), 204)
 
@@ -170,12 +170,12 @@ class Import(ImportTest, ShardedS3Test):
         self.run_import("--dry-run", "--delete", "--overwrite", to_copy=6, to_update=1, to_delete=1)
         self.run_import(status=1, copied=2, updated=1, unchanged=1, kept=4, only_in_larder=3)
         self.assert_arrived(bucket + "/bytes", bucket + "/tags", bucket + "/type")
-        self.has(bucket + "/both", b"our")
+        self.assert_object(bucket + "/both", b"our")
 
         # --overwrite replaces the others too, but --delete removes nothing that a client has written.
         self.run_import("--overwrite", "--delete", copied=4, deleted=1, only_in_larder=2)
         self.assert_arrived(bucket + "/both", bucket + "/retagged")
-        self.has(bucket + "/gone-but-ours", b"our")
+        self.assert_object(bucket + "/gone-but-ours", b"our")
 
         # Only the clients' uploads have caused notifications.
         self.assertEqual([event.key.removeprefix(bucket) for event in self.all_events(store.master)],
@@ -183,16 +183,16 @@ class Import(ImportTest, ShardedS3Test):
 
     def test_no_run_applies_the_default_retention(self):
         self.destination()
-        self.give("/vault", b"", WITH_LOCK)
+        self.put_at_source("/vault", b"", WITH_LOCK)
         for name in ("free", "deleted"):
-            self.give("/vault/" + name, b"x")
-        self.give("/vault/locked", b"x", LOCK)
+            self.put_at_source("/vault/" + name, b"x")
+        self.put_at_source("/vault/locked", b"x", LOCK)
         # The default retention comes last, so the source's objects do not have it.
-        self.give("/vault", DEFAULT_RETENTION, object_lock="")
+        self.put_at_source("/vault", DEFAULT_RETENTION, object_lock="")
         self.assertIn("version IDs", self.run_import("vault", copied=3))
 
-        self.give("/vault/free", tagging(b"new"), tagging="")
-        self.give("/vault/locked", b"<LegalHold><Status>OFF</Status></LegalHold>", legal_hold="")
+        self.put_at_source("/vault/free", tagging(b"new"), tagging="")
+        self.put_at_source("/vault/locked", b"<LegalHold><Status>OFF</Status></LegalHold>", legal_hold="")
         self.expect(self.s3.delete("/vault/deleted"), 204)
         # The object that was deleted in larder stays deleted, and counts as kept.
         self.run_import("vault", status=1, copied=0, updated=2, kept=1)
@@ -208,9 +208,9 @@ class Import(ImportTest, ShardedS3Test):
         public = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject",
                   "Resource": f"arn:aws:s3:::{self.bucket[1:]}/*"}
         policy = {"Statement": [public]}
-        self.give(self.bucket + "/key", b"x")
-        self.give(self.bucket, json.dumps(policy).encode(), policy="")
-        self.give(self.bucket, tagging(b"old"), tagging="")
+        self.put_at_source(self.bucket + "/key", b"x")
+        self.put_at_source(self.bucket, json.dumps(policy).encode(), policy="")
+        self.put_at_source(self.bucket, tagging(b"old"), tagging="")
         self.run_import()
         self.assertNotIn("Not carried", self.run_import())
 
@@ -225,8 +225,8 @@ class Import(ImportTest, ShardedS3Test):
 
     def test_corrupt_bytes_are_not_stored(self):
         self.destination()
-        self.give(self.bucket + "/small", b"intact")
-        self.give(self.bucket + "/large", PART + b"intact")
+        self.put_at_source(self.bucket + "/small", b"intact")
+        self.put_at_source(self.bucket + "/large", PART + b"intact")
         self.give_parts(self.bucket + "/parts", [b"intact" + PART, b"end"])
         url = self.relay(lambda _, body: body.replace(b"intact", b"broken"))
 
@@ -245,11 +245,11 @@ class Import(ImportTest, ShardedS3Test):
             return body
 
         self.destination()
-        self.give(self.bucket + "/raced", b"old")
+        self.put_at_source(self.bucket + "/raced", b"old")
         # The client's "raced" is kept, and the final comparison finds that "late" is missing.
         output = self.run_import(url=self.relay(interfere), status=1, kept=1, different=1)
         self.assertIn("missing %s/late" % self.bucket, output)
-        self.has(self.bucket + "/raced", b"our")
+        self.assert_object(self.bucket + "/raced", b"our")
 
     def test_an_equal_object_without_a_stamp_has_arrived(self):
         store = self.destination()
@@ -285,7 +285,7 @@ class Import(ImportTest, ShardedS3Test):
         ann = endpoint_of(store.master, account=ANN)
         marked = {"x-amz-larder-import": "true"}
         self.ok(ann.put("/home/ann/key", b"x"))
-        self.refused(ann.put("/home/ann/key", b"y", marked), 403, "AccessDenied")
-        self.refused(ann.delete("/home/ann/key", marked), 403, "AccessDenied")
+        self.assert_s3_error(ann.put("/home/ann/key", b"y", marked), 403, "AccessDenied")
+        self.assert_s3_error(ann.delete("/home/ann/key", marked), 403, "AccessDenied")
         self.s3 = endpoint_of(store.master, account=READER)
         self.assertIn("admin permission", self.run_import(status=1))

@@ -1,6 +1,6 @@
 """A repeated `larder import` adds nothing that the source lacks, and undoes no change in larder.
 
-give() and give_parts() write to the source, whose client is `self.source`. `self.s3` is the client of the
+put_at_source() and give_parts() write to the source, whose client is `self.source`. `self.s3` is the client of the
 destination, which the tests call "larder". run_import() runs the command, checks its exit `status` and the
 named rows of its summary, and returns the output. "updated" counts objects whose tags or lock were changed in
 place, and "kept" counts objects that were left alone because they had changed in larder. relay() returns the
@@ -29,10 +29,10 @@ BYPASS = {"x-amz-bypass-governance-retention": "true"}
 class Again(ImportTest, ShardedS3Test):
     def setUp(self):
         self.source = endpoint_of(self.new_cluster(**with_endpoint(volumes=1)).master)
-        self.give("/vault", b"", WITH_LOCK)
+        self.put_at_source("/vault", b"", WITH_LOCK)
 
     def destination(self, *options, account=None):
-        """Starts the store to import into, whose client is `self.s3`. give() writes to the source."""
+        """Starts the store to import into, whose client is `self.s3`. put_at_source() writes to the source."""
         store = self.new_cluster(**with_endpoint(*options, volumes=1))
         self.s3, self.master_url = endpoint_of(store.master, account=account), store.url
         return store
@@ -46,7 +46,7 @@ class Again(ImportTest, ShardedS3Test):
 
     def check_changes_in_place(self, **first_run):
         keys = ["/vault/small", "/vault/parts"]
-        self.give(keys[0], b"x", LOCK)
+        self.put_at_source(keys[0], b"x", LOCK)
         self.give_parts(keys[1], [b"x"], LOCK)
         self.run_import(copied=2, **first_run)
         before = self.versions("/vault")
@@ -61,7 +61,7 @@ class Again(ImportTest, ShardedS3Test):
         ):
             for key in keys:
                 for name, body in changes.items():
-                    self.give(key, body, BYPASS, **{name: ""})
+                    self.put_at_source(key, body, BYPASS, **{name: ""})
             self.run_import(copied=0, updated=2)
             self.assert_arrived(*keys)
         self.run_import(updated=0, unchanged=2)
@@ -70,7 +70,7 @@ class Again(ImportTest, ShardedS3Test):
         # An object can still be deleted in the source, and come back.
         self.expect(self.source.delete(keys[0]), 204)
         self.run_import("--delete", LEAVE_LOCKED, deleted=1)
-        self.give(keys[0], b"back")
+        self.put_at_source(keys[0], b"back")
         self.run_import(LEAVE_LOCKED, copied=1)
 
     def test_after_an_import_by_an_earlier_release(self):
@@ -95,38 +95,38 @@ class Again(ImportTest, ShardedS3Test):
         store.master.start()
         store.wait_master_ready()
 
-        self.give("/vault/locked", b"x", LOCK)
-        self.give("/vault/free", b"x")
+        self.put_at_source("/vault/locked", b"x", LOCK)
+        self.put_at_source("/vault/free", b"x")
         self.run_import(copied=2)
 
         # This master cannot update an object in place, so the import copies an unlocked object again.
-        self.give("/vault/free", tagging(b"new"), tagging="")
+        self.put_at_source("/vault/free", tagging(b"new"), tagging="")
         self.run_import(copied=1)
 
         # For a locked object, the import must fail instead of adding a second version.
         before = self.versions("/vault")
-        self.give("/vault/locked", hold("OFF"), legal_hold="")
+        self.put_at_source("/vault/locked", hold("OFF"), legal_hold="")
         self.assertIn("Upgrade every master", self.run_import(status=1, copied=0))
         self.assertEqual(self.versions("/vault"), before)
 
     def test_a_hold_that_a_user_has_set_again_stays(self):
         self.destination()
-        self.give("/vault/key", b"x", LOCK)
+        self.put_at_source("/vault/key", b"x", LOCK)
         self.run_import(copied=1)
 
-        self.give("/vault/key", hold("OFF"), legal_hold="")
+        self.put_at_source("/vault/key", hold("OFF"), legal_hold="")
         self.run_import("--dry-run", to_update=1)
         self.run_import(updated=1)
 
         self.ok(self.s3.put("/vault/key", hold("ON"), legal_hold=""))
-        self.give("/vault/key", tagging(b"new"), tagging="")
+        self.put_at_source("/vault/key", tagging(b"new"), tagging="")
         self.run_import("--delete", status=1, updated=0, kept=1)
         self.assertEqual(text(self.s3.get("/vault/key", legal_hold=""), "Status"), "ON")
 
     def test_a_lock_that_a_user_has_confirmed_stays(self):
         self.destination()
         for key in "/vault/hold", "/vault/retention":
-            self.give(key, b"x", LOCK)
+            self.put_at_source(key, b"x", LOCK)
         self.run_import(copied=2)
 
         # A user sets the locks that the objects already have. The import may then no longer lift them.
@@ -134,24 +134,24 @@ class Again(ImportTest, ShardedS3Test):
         self.ok(self.s3.put("/vault/retention", retention("GOVERNANCE", 2099), retention=""))
         self.run_import(unchanged=2)
 
-        self.give("/vault/hold", hold("OFF"), legal_hold="")
-        self.give("/vault/retention", b"<Retention/>", BYPASS, retention="")
+        self.put_at_source("/vault/hold", hold("OFF"), legal_hold="")
+        self.put_at_source("/vault/retention", b"<Retention/>", BYPASS, retention="")
         self.run_import(status=1, updated=0, kept=2)
 
     def restrict_source(self, actions, resource):
         """Starts a source with access keys, and returns a function that denies the actions there."""
         master = self.new_cluster(**with_endpoint(*credentials(self), volumes=1)).master
         self.source = endpoint_of(master, account=ROOT)
-        self.give("/vault", b"", WITH_LOCK)
+        self.put_at_source("/vault", b"", WITH_LOCK)
         denial = json.dumps(policy(statement("Deny", actions, resource, Principal="*"))).encode()
-        return lambda: self.give("/vault", denial, policy="")
+        return lambda: self.put_at_source("/vault", denial, policy="")
 
     def test_a_lock_or_tag_that_the_source_conceals_stays(self):
         self.destination(*credentials(self), account=ROOT)
         deny = self.restrict_source("GetObjectRetention GetObjectLegalHold GetObjectTagging", "vault/s*")
         keys = {"/vault/secret-lock": LOCK, "/vault/secret-tags": {"x-amz-tagging": "k=v"}}
         for key, headers in {"/vault/first": {}, **keys}.items():
-            self.give(key, b"x", headers)
+            self.put_at_source(key, b"x", headers)
         self.run_import(copied=3)
         before = [self.view(self.s3, key) for key in keys]
 
@@ -169,7 +169,7 @@ class Again(ImportTest, ShardedS3Test):
 
         self.destination(*credentials(self), account=ROOT)
         self.run_import()
-        self.give("/vault/key", b"x")
+        self.put_at_source("/vault/key", b"x")
         # These tags do not fit into a PUT's headers, so the import sends them in a second request.
         self.ok(set_tags(self.source, "/vault/key", {"secret": "yes"} | {n: "€" * 256 for n in range(9)}))
 
@@ -187,9 +187,9 @@ class Again(ImportTest, ShardedS3Test):
     def test_older_versions_with_concealed_locks_are_reported(self):
         self.destination(*credentials(self), account=ROOT)
         deny = self.restrict_source("GetObjectRetention GetObjectLegalHold", "vault/s*")
-        self.give("/vault/first", b"x")
-        self.give("/vault/secret", b"old", LOCK)
-        self.give("/vault/secret", b"new")
+        self.put_at_source("/vault/first", b"x")
+        self.put_at_source("/vault/secret", b"old", LOCK)
+        self.put_at_source("/vault/secret", b"new")
 
         deny()
         self.assertIn(LEAVE_LOCKED, self.run_import(status=1))
@@ -220,12 +220,12 @@ class Again(ImportTest, ShardedS3Test):
         self.destination(*credentials(self), account=ROOT)
         deny = self.restrict_source("GetObject", "vault/private")
         deny()
-        self.give("/vault", b"<BucketQuota><Bytes>10</Bytes></BucketQuota>", quota="")
+        self.put_at_source("/vault", b"<BucketQuota><Bytes>10</Bytes></BucketQuota>", quota="")
         self.run_import()
         self.await_quota()
 
-        self.give("/vault", b"<BucketQuota><Bytes>1000</Bytes></BucketQuota>", quota="")
-        self.give("/vault/key", b"x" * 100)
+        self.put_at_source("/vault", b"<BucketQuota><Bytes>1000</Bytes></BucketQuota>", quota="")
+        self.put_at_source("/vault/key", b"x" * 100)
         # larder keeps its policy and its quota of 10 bytes, so the object does not fit.
         self.run_import("--replace-settings", url=self.relay(list_instead), status=1, copied=0)
         self.ok(self.s3.get("/vault", policy=""))
@@ -243,12 +243,12 @@ class Again(ImportTest, ShardedS3Test):
 
         self.destination()
         url = self.relay(interfere)
-        self.give("/vault/locked", b"x", LOCK)
-        self.give("/vault/replaced", b"x")
+        self.put_at_source("/vault/locked", b"x", LOCK)
+        self.put_at_source("/vault/replaced", b"x")
         self.run_import(url=url, copied=2)
 
-        self.give("/vault/locked", retention("GOVERNANCE", 2100), retention="")
-        self.give("/vault/replaced", hold("ON"), legal_hold="")
+        self.put_at_source("/vault/locked", retention("GOVERNANCE", 2100), retention="")
+        self.put_at_source("/vault/replaced", hold("ON"), legal_hold="")
         is_interfering = True
         self.run_import(url=url, status=1, updated=0, kept=2)
         self.assertIn("2200", text(self.s3.get("/vault/locked", retention=""), "RetainUntilDate"))
@@ -256,15 +256,15 @@ class Again(ImportTest, ShardedS3Test):
 
     def test_only_an_admin_changes_a_stamp(self):
         store = self.destination(*credentials(self), account=ROOT)
-        self.give("/home")
-        self.give("/home/ann/key", b"x")
+        self.put_at_source("/home")
+        self.put_at_source("/home/ann/key", b"x")
         self.run_import(copied=1)
 
         ann = endpoint_of(store.master, account=ANN)
         # The header has a new stamp of 32 digits, and 16 digits of a digest of the old state. Even an
         # administrator gets 412 if the header is malformed, or if that digest is wrong.
         marked = {"x-amz-larder-import": "0" * 48}
-        self.refused(ann.put("/home/ann/key", tagging(b"x"), marked, tagging=""), 403, "AccessDenied")
+        self.assert_s3_error(ann.put("/home/ann/key", tagging(b"x"), marked, tagging=""), 403, "AccessDenied")
         for stamp in "short", "0" * 48:
             self.expect(self.s3.put("/home/ann/key", tagging(b"x"), {"x-amz-larder-import": stamp},
                                     tagging=""), 412)
@@ -279,11 +279,11 @@ class Again(ImportTest, ShardedS3Test):
 
     def test_what_stays_behind_is_counted(self):
         self.destination()
-        self.give("/vault/held", b"12345", {"x-amz-object-lock-legal-hold": "ON"})
-        self.give("/vault/gone", b"123", LOCK)
-        self.give("/vault/free", b"12")
+        self.put_at_source("/vault/held", b"12345", {"x-amz-object-lock-legal-hold": "ON"})
+        self.put_at_source("/vault/gone", b"123", LOCK)
+        self.put_at_source("/vault/free", b"12")
         for key in "/vault/held", "/vault/free":
-            self.give(key, b"current")
+            self.put_at_source(key, b"current")
         self.expect(self.source.delete("/vault/gone"), 204)
         self.ok(self.s3.put("/ours"))
 
@@ -301,13 +301,13 @@ class Again(ImportTest, ShardedS3Test):
 
     def test_a_quota_does_not_keep_the_import_behind(self):
         self.destination()
-        self.give("/vault", b"<BucketQuota><Bytes>10</Bytes></BucketQuota>", quota="")
+        self.put_at_source("/vault", b"<BucketQuota><Bytes>10</Bytes></BucketQuota>", quota="")
         self.run_import()
         self.await_quota()
 
         # The source has raised its quota, and now holds more than larder's quota allows.
-        self.give("/vault", b"<BucketQuota><Bytes>1000</Bytes></BucketQuota>", quota="")
-        self.give("/vault/key", b"x" * 100)
+        self.put_at_source("/vault", b"<BucketQuota><Bytes>1000</Bytes></BucketQuota>", quota="")
+        self.put_at_source("/vault/key", b"x" * 100)
         self.run_import(status=1, copied=0)
         self.run_import("--replace-settings", copied=1)
         self.assertEqual(text(self.s3.get("/vault", quota=""), "Bytes"), "1000")

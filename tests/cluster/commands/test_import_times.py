@@ -5,7 +5,7 @@ the ETag of a multipart upload, with a "claim" in the header x-amz-larder-import
 header. The source is another larder, in which a claim has dated KEY back to OLD_DATE, 2020-01-02 03:04:05
 GMT. OLD_MS and OLD_ISO are the same time in other formats.
 
-give() writes to the source, and `self.s3` is the client of the destination. run_import() checks the command's
+put_at_source() writes to the source, and `self.s3` is the client of the destination. run_import() checks the command's
 exit `status` and the named rows of its summary, and returns the output. The row "kept" counts objects that
 were left alone because they had changed in the destination. relay() returns the URL of a proxy for the
 source, which passes each response's body through a function.
@@ -45,18 +45,18 @@ def rules(**actions):
 class TimesTest(ImportTest):
     def setUp(self):
         self.source = endpoint_of(self.new_cluster(**with_endpoint(volumes=1)).master)
-        self.give("/home")
+        self.put_at_source("/home")
         self.give_old(KEY)
 
     def give_old(self, key, headers=None):
         """Stores an object in the source as if it had been uploaded in PARTS, long ago."""
-        self.give(key, CONTENT, import_claim(OLD_MS, PARTS) | (headers or {}))
+        self.put_at_source(key, CONTENT, import_claim(OLD_MS, PARTS) | (headers or {}))
 
     def start_larder(self):
         secret = Secret().options
         accounts = file_with("%s %s keys\n%s %s read,write /home/ann/\n" % (*ROOT, *ANN))
-        self.cluster = self.store("--credentials", accounts, *secret, account=ROOT, volumes=1,
-                                  volume_options=secret)
+        self.cluster = self.start_s3_store("--credentials", accounts, *secret, account=ROOT, volumes=1,
+                                           volume_options=secret)
         self.master_url = self.cluster.url
 
     def native(self, method, path, body=None, headers=None, account=ROOT):
@@ -108,7 +108,7 @@ class Times(TimesTest):
 
     def test_the_same_bytes_with_a_new_time_are_copied_again(self):
         self.run_import(copied=1)
-        self.give(KEY, CONTENT, import_claim(OLD_MS + 5000, PARTS))
+        self.put_at_source(KEY, CONTENT, import_claim(OLD_MS + 5000, PARTS))
 
         self.run_import(copied=1)
         self.assertEqual(self.s3.head(KEY).headers["last-modified"], "Thu, 02 Jan 2020 03:04:10 GMT")
@@ -195,14 +195,14 @@ class Expiry(TimesTest):
             self.assertIn(f"rule 'tidy' would delete {KEY}", self.run_import(*options, status=1, copied=0))
         self.expect(self.s3.head(KEY), 404)
 
-        self.give("/home", rules(archive=days(90000)), lifecycle="")
+        self.put_at_source("/home", rules(archive=days(90000)), lifecycle="")
         output = self.run_import("--replace-settings", copied=1)
         self.assertIn("removed the lifecycle rules of /home/", output)
         self.assertEqual(text(self.s3.get("/home", lifecycle=""), "Rule/ID"), "archive")
         self.assert_kept()
 
     def test_a_bucket_with_old_versions_of_its_own_does_not_get_the_rules(self):
-        self.give("/home", rules(tidy=noncurrent(NoncurrentDays=1)), lifecycle="")
+        self.put_at_source("/home", rules(tidy=noncurrent(NoncurrentDays=1)), lifecycle="")
         self.ok(self.s3.put("/home"))
         self.ok(self.s3.put("/home", VERSIONING, versioning=""))
         self.ok(self.s3.put("/home/own", b"my own"))
@@ -212,8 +212,8 @@ class Expiry(TimesTest):
         self.expect(self.s3.get("/home", lifecycle=""), 404)
 
     def test_an_expiry_must_leave_the_old_version_that_the_source_would_keep(self):
-        self.give("/home", VERSIONING, versioning="")
-        self.give("/home", rules(tidy=days(90000)), lifecycle="")
+        self.put_at_source("/home", VERSIONING, versioning="")
+        self.put_at_source("/home", rules(tidy=days(90000)), lifecycle="")
         self.ok(self.s3.put("/home"))
         self.ok(self.s3.put("/home", VERSIONING.replace(b"Enabled", b"Suspended"), versioning=""))
 
@@ -227,7 +227,7 @@ class Expiry(TimesTest):
 
     def test_the_rules_wait_for_a_complete_comparison(self):
         self.run_import(copied=1)
-        self.give("/home", rules(tidy=days(90000)), lifecycle="")
+        self.put_at_source("/home", rules(tidy=days(90000)), lifecycle="")
         self.ok(self.s3.put("/home/own", b"my own"))
         listings = itertools.count(1)  # The import's third listing of the source is its final comparison.
 
@@ -243,19 +243,19 @@ class Expiry(TimesTest):
         self.assertEqual(text(self.s3.get("/home", lifecycle=""), "Rule/ID"), "tidy")
 
     def test_a_deleted_object_that_both_stores_expire_is_no_difference(self):
-        self.give("/home", VERSIONING, versioning="")
+        self.put_at_source("/home", VERSIONING, versioning="")
         self.run_import(copied=1)
         # A rule would stamp this delete marker as "expired". It has no stamp, like any after a rebuild.
         self.expect(self.s3.delete(KEY), 204)
         self.ok(self.s3.put("/home", rules(tidy=days(1000)), lifecycle=""))
 
         # The source seems to have the same rule, which it has not applied yet.
-        self.give("/home", rules(tidy=days(9999)), lifecycle="")
+        self.put_at_source("/home", rules(tidy=days(9999)), lifecycle="")
         url = self.relay(lambda _, body: body.replace(b"<Days>9999<", b"<Days>1000<"))
         self.run_import(url=url, copied=0, kept=0, expired=1)
 
     def test_an_expiry_is_not_taken_for_a_deletion(self):
-        self.give("/home", VERSIONING, versioning="")
+        self.put_at_source("/home", VERSIONING, versioning="")
         self.give_old("/home/deleted")
         self.run_import(copied=2)
         self.expect(self.s3.delete("/home/deleted"), 204)
@@ -303,7 +303,7 @@ class EarlierRelease(TimesTest):
         self.assertEqual(headers["etag"], joined_etag(PARTS))
 
     def test_earlier_imports_are_not_duplicated(self):
-        self.give("/vault", b"", WITH_LOCK)
+        self.put_at_source("/vault", b"", WITH_LOCK)
         self.give_old("/vault/locked", LOCK)
         self.run_servers(self.earlier, self.earlier)
         self.run_import("vault", programs=self.earlier, copied=1)

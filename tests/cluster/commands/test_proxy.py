@@ -90,7 +90,7 @@ class Common:
     def test_console(self):
         proxy = self.proxy()
         with Console(self.cluster, "-m", self.hidden, "--proxy", proxy.address) as console:
-            console.shows(self.cluster.names()[0])
+            console.wait_for_text(self.cluster.names()[0])
 
     def test_proxy_authentication(self):
         proxy = self.proxy("alice:%s@:/" % PASSWORD)

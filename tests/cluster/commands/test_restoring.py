@@ -1,7 +1,7 @@
 """`larder undo` restores folders and unlinked keys, and `larder rm` destroys versions.
 
 `larder unlink` hides an object without deleting it, and PUT /KEY?from=KEY&unlinked brings it back. `self.s3`
-is an S3 client, and `self.bucket` is the path of a new bucket, such as /bucket-001. has() checks an object's
+is an S3 client, and `self.bucket` is the path of a new bucket, such as /bucket-001. assert_object() checks an object's
 content and headers.
 """
 import base64
@@ -104,9 +104,9 @@ class SharedStoreTest(FolderTest):
 
         # Live objects and the neighbouring folder are unaffected.
         for name in NAMES:
-            self.has(f"{self.bucket}/d/{name}", b"d/" + name.encode())
-        self.has(self.bucket + "/d/live", b"new")
-        self.has(self.bucket + "/d/hidden", b"hidden")
+            self.assert_object(f"{self.bucket}/d/{name}", b"d/" + name.encode())
+        self.assert_object(self.bucket + "/d/live", b"new")
+        self.assert_object(self.bucket + "/d/hidden", b"hidden")
         self.expect(self.s3.get(self.bucket + "/d2/a"), 404)
 
         refusal = self.cluster.run_larder("undo", "-r", self.bucket + "/typo", exit_status=1)
@@ -139,8 +139,8 @@ class SharedStoreTest(FolderTest):
             finished = self.cluster.run_larder("undo", "-r", self.bucket, "--at", then)
             self.assertIn("Kept 1 object without", finished.stderr)
             for name in names:
-                self.has(f"{self.bucket}/{name}", b"then", {"content-type": "text/then"})
-            self.has(self.bucket + "/new", b"late")
+                self.assert_object(f"{self.bucket}/{name}", b"then", {"content-type": "text/then"})
+            self.assert_object(self.bucket + "/new", b"late")
             self.expect(self.s3.get(self.bucket + "/gone"), 404)
             now = {row["version"] + row["key"] for row in self.versions() if not row["marker"]}
             # The three new versions are the copies for "overwritten", "both" and "retyped".
@@ -158,8 +158,8 @@ class SharedStoreTest(FolderTest):
         self.write("a", b"only copy")
         refusal = self.cluster.run_larder("undo", "-r", self.bucket, "--at", then, exit_status=1)
         self.assertRegex(refusal.stderr, "/a: versioning is suspended.*\n1 restored .*1 failed")
-        self.has(self.bucket + "/a", b"only copy")
-        self.has(self.bucket + "/b", b"then")
+        self.assert_object(self.bucket + "/a", b"only copy")
+        self.assert_object(self.bucket + "/b", b"then")
 
     def test_without_versioning(self):
         for name in "ab":
@@ -243,7 +243,7 @@ class SharedStoreTest(FolderTest):
         self.cluster.run_larder("rm", "-r", "--old-versions", "--yes", self.bucket + "/d")
         self.assertEqual([(row["latest"], row["marker"]) for row in self.versions("d/")],
                          [(True, False)] * len(NAMES))
-        self.has(self.bucket + "/d/a", b"current")
+        self.assert_object(self.bucket + "/d/a", b"current")
         finished = self.cluster.run_larder("rm", "-r", "--old-versions", self.bucket + "/d")
         self.assertIn("no old versions", finished.stderr)
 
@@ -301,7 +301,7 @@ class SharedStoreTest(FolderTest):
 
 class UnlinkedTest(FolderTest, RebuildTest):
     def test_the_object_survives_a_failure_and_a_rebuild(self):
-        cluster = self.cluster = self.store("--min-replicas", "2", volumes=2, replicas=2)
+        cluster = self.cluster = self.start_s3_store("--min-replicas", "2", volumes=2, replicas=2)
         self.bucket = self.plain_bucket("/plain")
         bodies = {"small": b"data", "large": os.urandom(2 << 20), "empty": b""}
         for name, body in bodies.items():
@@ -323,15 +323,15 @@ class UnlinkedTest(FolderTest, RebuildTest):
         self.rebuild(cluster)
         cluster.settle()
         for name, body in bodies.items():
-            self.has(f"{self.bucket}/{name}", body, {"x-amz-meta-a": "b", "content-type": "text/css"})
+            self.assert_object(f"{self.bucket}/{name}", body, {"x-amz-meta-a": "b", "content-type": "text/css"})
         self.assertEqual(self.tags(key), ["v"])
 
 
 class AccessTest(FolderTest):
     def test_permissions_and_unknown_md5s(self):
         accounts = file_with("root secret admin\nreader secret read\nwriter secret write\n")
-        cluster = self.cluster = self.store("--credentials", accounts, "--no-md5sum",
-                                            account=("root", "secret"), volumes=1)
+        cluster = self.cluster = self.start_s3_store("--credentials", accounts, "--no-md5sum",
+                                                     account=("root", "secret"), volumes=1)
         os.environ["LARDER_CREDENTIALS"] = accounts  # The commands use the first access key, root.
         self.addCleanup(os.environ.pop, "LARDER_CREDENTIALS")
 
@@ -365,7 +365,7 @@ class ShardTest(FolderTest, ShardsTest):
     def test_keys_of_both_shards(self):
         self.cluster = self.new_store(Shards, **with_endpoint(volumes=1))
         self.cluster.join([])
-        self.enter(self.cluster.master)
+        self.use_new_bucket(self.cluster.master)
         hidden, deleted = ([self.cluster.key_of(shard, self.bucket + name) for shard in self.cluster.shards]
                            for name in ("/hidden", "/deleted"))
         for key in hidden + deleted:
@@ -377,7 +377,7 @@ class ShardTest(FolderTest, ShardsTest):
         # One command restores the unlinked and the deleted keys of both shards.
         self.cluster.run_larder("undo", "-r", self.bucket)
         for key in hidden + deleted:
-            self.has(key, b"data")
+            self.assert_object(key, b"data")
             url = self.cluster.run_larder("share", key).stdout.strip()
             self.assertEqual(fetch("GET", url).body, b"data")
 

@@ -24,7 +24,7 @@ class SecuredTest(S3Test):
                                               volume_options=["--secret", cls.secret]))
 
     def setUp(self):
-        self.enter(self.cluster.master, account=("root", "secret"))
+        self.use_new_bucket(self.cluster.master, account=("root", "secret"))
         self.key = self.bucket + "/a"
         self.ok(self.s3.put(self.key, b"data"))
 

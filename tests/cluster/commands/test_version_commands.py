@@ -358,7 +358,7 @@ class PermissionTest(VersionCommandTest):
     def test_a_reader_sees_versions_but_not_the_policy(self):
         accounts = file_with("root secret admin\nreader secret read\nother secret read /other/\n"
                              "cdn secret download\n")
-        self.cluster = self.store("--credentials", accounts, account=("root", "secret"), volumes=1)
+        self.cluster = self.start_s3_store("--credentials", accounts, account=("root", "secret"), volumes=1)
         root, reader, other, cdn = (["--credentials", file_with(name + " secret\n")]
                                     for name in ("root", "reader", "other", "cdn"))
         self.set_versioning()
@@ -400,7 +400,7 @@ class ShardTest(VersionCommandTest, ShardsTest):
     def test_keys_of_both_shards(self):
         self.cluster = self.new_store(Shards, **with_endpoint(volumes=1))
         self.cluster.join([])
-        self.enter(self.cluster.master)
+        self.use_new_bucket(self.cluster.master)
         self.set_versioning()
 
         for shard in self.cluster.shards:

@@ -1,10 +1,10 @@
 """Release 1.4.0 can use a store until it has an encrypted object, and never afterwards.
 
-keyed() returns the headers with which a client sends its own encryption key (SSE-C). The first encrypted
+sse_c_headers() returns the headers with which a client sends its own encryption key (SSE-C). The first encrypted
 object permanently marks the index and the file .larder/id of each volume. Earlier releases cannot parse these
 marks, and a marked volume responds to their listings with 412.
 """
-from client_keys import keyed
+from client_keys import sse_c_headers
 from coded_recovery import Recovery
 from command_runner import FAILURE, run_command, run_larder
 from harness import build_release, free_port, from_release
@@ -43,12 +43,12 @@ def restart(server, argv):
 
 class EncryptionTest(S3Test):
     def await_stored(self, key, body=TEXT):
-        wait_for("the object is stored", lambda: self.s3.put(key, body, keyed()).status == 200)
+        wait_for("the object is stored", lambda: self.s3.put(key, body, sse_c_headers()).status == 200)
 
     def await_refusal(self, advice):
         """Waits until an encrypted upload is refused with this advice. The upload has a wrong MD5, so that an
         attempt which comes too early does not mark the store."""
-        headers = {**keyed(), "Content-MD5": "A" * 22 + "=="}
+        headers = {**sse_c_headers(), "Content-MD5": "A" * 22 + "=="}
         wait_for("encryption is refused",
                  lambda: advice in self.s3.put(self.bucket + "/probe", TEXT, headers).body)
 
@@ -63,11 +63,11 @@ class OneMaster(EncryptionTest, Recovery):
 
     def test_every_earlier_program_refuses_a_marked_store(self):
         cluster = self.cluster = self.new_cluster(**with_endpoint("--client-keys", volumes=1, subvolumes=1))
-        # self.store() would create a versioned bucket in this class, and that would add another mark.
+        # self.start_s3_store() would create a versioned bucket in this class, and that would add another mark.
         self.s3 = endpoint_of(cluster.master)
         self.ok(self.s3.put("/unversioned"))
         key = "/unversioned/k"
-        self.ok(self.s3.put(key, TEXT, keyed()))
+        self.ok(self.s3.put(key, TEXT, sse_c_headers()))
         backup = self.backup(cluster)[0]
 
         # The earlier release can neither repair the store, restore its backup, nor open its index.
@@ -88,13 +88,13 @@ class OneMaster(EncryptionTest, Recovery):
         # Without --client-keys, this release still reads encrypted objects, but stores no new one.
         cluster.master.argv.remove("--client-keys")
         cluster.start_master()
-        self.assertEqual(self.ok(self.s3.get(key, keyed())).body, TEXT)
-        self.assertIn(b"--client-keys", self.expect(self.s3.put(key, TEXT, keyed()), NOT_IMPLEMENTED).body)
+        self.assertEqual(self.ok(self.s3.get(key, sse_c_headers())).body, TEXT)
+        self.assertIn(b"--client-keys", self.expect(self.s3.put(key, TEXT, sse_c_headers()), NOT_IMPLEMENTED).body)
 
         self.assert_refuses_downgrade(cluster.volumes[0], MARKED_VOLUME_ID)
 
     def test_an_earlier_volume_receives_no_encrypted_object(self):
-        cluster = self.store("--client-keys", volumes=3)
+        cluster = self.start_s3_store("--client-keys", volumes=3)
         volume, key = cluster.volumes[0], self.bucket + "/k"
         current_argv = volume.argv
 
@@ -132,7 +132,7 @@ class Followers(EncryptionTest, MastersTest):
         leader = cluster.writer()
         [follower] = cluster.followers()
         current_argv = follower.argv
-        self.enter(leader)
+        self.use_new_bucket(leader)
 
         # Encryption is refused until the follower is upgraded. Then only the wrong MD5 is refused.
         restart(follower, in_release_1_4(current_argv))
@@ -166,7 +166,7 @@ class Sharded(EncryptionTest, ShardedS3Test):
         restart(second, current_argv)
         self.await_stored(key)
         store.wait_connected()
-        self.ok(endpoint_of(second).copy(key, target, keyed(source=True)))
+        self.ok(endpoint_of(second).copy(key, target, sse_c_headers(source=True)))
 
         # After a downgrade, that shard serves its plain copy, but cannot copy or read the encrypted object.
         restart(second, in_release_1_4(current_argv))
@@ -178,7 +178,7 @@ class Sharded(EncryptionTest, ShardedS3Test):
 
 def put_encrypted(machine):
     """Returns the status of an upload with SSE-C."""
-    return machine.s3().put("/photos/k", TEXT, keyed()).status
+    return machine.s3().put("/photos/k", TEXT, sse_c_headers()).status
 
 
 class OneMachine(ServerTest):

@@ -70,7 +70,7 @@ class CodedStore(Recovery):
             path = pathlib.Path(files_of(cluster, key)[0].path)
             fragment = path.read_bytes()
             path.unlink()
-            self.reads(cluster, key, self.values[key])
+            self.assert_reads(cluster, key, self.values[key])
             cluster.request("REBALANCE", key)  # This repairs the object.
             wait_labels(cluster, key, CODED)
             self.assertEqual(self.read(files_of(cluster, key)[0].path), fragment)
@@ -79,7 +79,7 @@ class CodedStore(Recovery):
     def test_a_rebuild_finds_its_fragments_and_ignores_its_drafts(self):
         cluster = self.earlier_store()
         fragments = self.write_coded("/deleted")
-        self.forget("/deleted")
+        self.delete_and_wait("/deleted")
         put_back(fragments, sealed=False)  # The deleted object's fragments return as drafts.
         self.restart_as(BIN)
         self.recover(backup=None)
@@ -128,7 +128,7 @@ class CodedStore(Recovery):
     def test_its_backup_of_format_4_is_restored(self):
         """A versioned bucket raises the version of the backup's format."""
         cluster = self.earlier_store()
-        self.enter(cluster.master)
+        self.use_new_bucket(cluster.master)
         self.ok(versioning(self.s3, self.bucket))
         key, versions = self.bucket + "/key", {}
         for body in content("old", SIZE), content("new", SIZE):

@@ -55,7 +55,7 @@ class MixedReleases(DepositTest):
         self.restart_as(second, self.new)
         self.await_deposits()
         for key in keys:
-            self.has(key, BODY)
+            self.assert_object(key, BODY)
         self.verify()
 
     def test_an_earlier_release_with_deposits(self):
@@ -65,7 +65,7 @@ class MixedReleases(DepositTest):
         self.start(cluster)
         for _ in cluster.masters:  # Each release leads once.
             self.await_deposits()
-            self.has(self.bucket + "/probe", BODY)  # await_deposits() has uploaded it.
+            self.assert_object(self.bucket + "/probe", BODY)  # await_deposits() has uploaded it.
             self.leader.stop()
             self.assertIs(cluster.writer(), self.follower)
             self.leader.start()
@@ -82,16 +82,16 @@ class MixedReleases(DepositTest):
         """Checks that the upload has failed, that it has left the old object, and that a retry works."""
         self.expect(response, 503)
         self.cluster.settle()
-        self.has(self.object_key, b"old")
+        self.assert_object(self.object_key, b"old")
         self.await_no_temporary_files()
         self.ok(self.s3.put(self.object_key, BODY))
-        self.has(self.object_key, BODY)
+        self.assert_object(self.object_key, BODY)
 
     def test_the_leader_is_downgraded_during_an_upload(self):
         self.start_with_old_object()
 
         # This sends all but the last byte, which finish() sends.
-        connection = self.held(self.object_key, BODY)
+        connection = self.put_all_but_last_byte(self.object_key, BODY)
         self.follower.pause()  # It would otherwise become the leader.
         self.restart_as(self.leader, self.old)
         wait_for("the old release leads", lambda: self.cluster.state(self.leader)["role"] == "writer")

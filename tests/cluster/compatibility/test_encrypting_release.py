@@ -1,13 +1,13 @@
 """The secrets, groups, sessions and backups of 4fd1e56f, the first release with SSE-C, keep their meaning.
 
-keyed() returns the headers with which a client sends its own encryption key (SSE-C). VARIABLES sets the root
+sse_c_headers() returns the headers with which a client sends its own encryption key (SSE-C). VARIABLES sets the root
 access key to ROOT, and "a" is the store's directory.
 """
 import json
 import shutil
 
 from access import file_with
-from client_keys import keyed
+from client_keys import sse_c_headers
 from harness import BIN, Cluster, build_release, from_release
 from imported_users import ImportsUsers, export
 from s3 import endpoint_of, with_endpoint
@@ -24,7 +24,7 @@ class OneMachine(ServerTest):
     def populate(self, store, programs):
         """Stores an encrypted object and a member of a group, and then rotates all secret keys."""
         self.expect(store.s3().put("/photos"), 200, 409)  # The bucket may exist already.
-        self.expect(store.s3().put("/photos/secret", b"confidential", keyed()), 200)
+        self.expect(store.s3().put("/photos/secret", b"confidential", sse_c_headers()), 200)
 
         store.run_larder("key", "group", "add", "staff", "--policy", "readonly", programs=programs)
         ann = store.run_larder("key", "add", "ann", "--group", "staff", "--json", programs=programs).json()
@@ -36,13 +36,13 @@ class OneMachine(ServerTest):
 
     def assert_populated(self, store):
         member = Endpoint(store.settings["s3"], self.member)
-        wait_for("the member can read", lambda: member.get("/photos/secret", keyed()).status == 200,
+        wait_for("the member can read", lambda: member.get("/photos/secret", sse_c_headers()).status == 200,
                  every=0.1, ignoring=OSError)
-        self.assertEqual(member.get("/photos/secret", keyed()).body, b"confidential")
+        self.assertEqual(member.get("/photos/secret", sse_c_headers()).body, b"confidential")
         self.expect(member.get("/photos/secret"), 400)  # The encryption key is missing.
         self.expect(member.put("/photos/new", b"refused"), 403)  # The group may only read.
         for account in self.revoked:
-            self.expect(Endpoint(store.settings["s3"], account).get("/photos/secret", keyed()), 403)
+            self.expect(Endpoint(store.settings["s3"], account).get("/photos/secret", sse_c_headers()), 403)
 
     def test_the_directories_and_a_backup(self):
         store = self.local_machine()
@@ -89,7 +89,7 @@ class SingleSignOn(WebIdentityTest):
 
     def test_a_session_keeps_its_claims_and_the_aliases_of_its_policies(self):
         earlier = build_release(EARLIER)
-        self.serve("--oidc-policies", "*")
+        self.start_sso_store("--oidc-policies", "*")
         self.ok(self.s3.put("/home"))
         self.run_master_of(earlier)
         self.import_policies(earlier, {"home": statement("s3:*", ARN + "home/${jwt:preferred_username}/*"),

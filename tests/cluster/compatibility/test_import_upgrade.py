@@ -4,7 +4,7 @@ A stamp is what an import notes on an object to recognize later changes: two dig
 each. When a user sets a lock, the second digest becomes hyphens. A sidecar is a hidden object that has the
 changed tags or locks of a version.
 
-give() sends a PUT to the source of the import, and `self.s3` is a client of the target. The keyword arguments
+put_at_source() sends a PUT to the source of the import, and `self.s3` is a client of the target. The keyword arguments
 of run_import(), such as copied=0, are the counts that its summary must show. assert_arrived() compares
 objects in both stores.
 """
@@ -38,11 +38,11 @@ class Stamps(ImportTest):
     def setUp(self):
         self.earlier = build_release(RELEASE_1_3)
         self.source = endpoint_of(self.new_cluster(**with_endpoint(volumes=1)).master)
-        self.give("/vault", b"", ENABLE_OBJECT_LOCK)
+        self.put_at_source("/vault", b"", ENABLE_OBJECT_LOCK)
         for key in PLAIN, RETAGGED, DELETED:
-            self.give(key, key.encode(), HEADERS)
+            self.put_at_source(key, key.encode(), HEADERS)
         for key in RELEASED, CONFIRMED:
-            self.give(key, key.encode(), RETENTION_AND_HOLD)
+            self.put_at_source(key, key.encode(), RETENTION_AND_HOLD)
         self.give_parts(PARTS, [b"part"], HEADERS)
 
         # Release 1.3.0 imports those objects into a target that runs the same release.
@@ -76,8 +76,8 @@ class Stamps(ImportTest):
         that RETAGGED had before."""
         self.restart_as(programs)
         old_stamp = self.stamp(RETAGGED)
-        self.give(RETAGGED, tagging(b"new"), tagging="")
-        self.give(RELEASED, hold("OFF"), legal_hold="")
+        self.put_at_source(RETAGGED, tagging(b"new"), tagging="")
+        self.put_at_source(RELEASED, hold("OFF"), legal_hold="")
         self.expect(self.source.delete(DELETED), 204)
         self.ok(self.s3.put(CONFIRMED, hold("ON"), legal_hold=""))
 
@@ -122,9 +122,9 @@ class Stamps(ImportTest):
 
         # After the upgrade, an import still tells its own changes from a legal hold that was set here.
         self.restart_as(BIN)
-        self.give(DELETED, b"back")
-        self.give(RETAGGED, tagging(b"newer"), tagging="")
-        self.give(CONFIRMED, hold("OFF"), legal_hold="")
+        self.put_at_source(DELETED, b"back")
+        self.put_at_source(RETAGGED, tagging(b"newer"), tagging="")
+        self.put_at_source(CONFIRMED, hold("OFF"), legal_hold="")
         output = self.run_import(*SYNC_OPTIONS, status=1,
                                  copied=len([DELETED]), updated=len([RETAGGED]), kept=len([CONFIRMED]))
         self.assertIn("kept " + CONFIRMED, output)

@@ -300,7 +300,7 @@ class VersionedUpgradeTest(EveryRelease, HistoryTest, ShardsTest):
                                                volume_options=self.VOLUME_OPTIONS))
         self.restart_as(store, self.earlier)
         store.settle()
-        self.enter(store.master)
+        self.use_new_bucket(store.master)
         key = self.fill()[0]  # fill() writes versions, and notes them for assert_histories().
         documents = [(self.bucket, *item) for item in self.SETTINGS.items()]
         documents += [(key, *item) for item in self.PROPERTIES.items()]

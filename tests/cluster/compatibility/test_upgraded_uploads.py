@@ -16,14 +16,14 @@ class UpgradedUploads(S3Test):
         for number, part in enumerate(PARTS[1:], 2):
             self.ok(self.s3.put(key, part, uploadId=upload, partNumber=number))
         self.ok(self.s3.complete(key, upload, PARTS))
-        self.has(key, b"".join(PARTS))
+        self.assert_object(key, b"".join(PARTS))
 
     def test_a_downgrade_never_joins_stubs(self):
         """The earlier release serves a finished object, but refuses to complete an upload from stubs."""
-        cluster = self.store(volumes=1, replicas=1, volume_options=ON_ANY_EXT4)
+        cluster = self.start_s3_store(volumes=1, replicas=1, volume_options=ON_ANY_EXT4)
         [volume] = cluster.volumes
         self.put_in_parts(self.bucket + "/finished", PARTS)
-        upload = self.upload(self.bucket + "/open", PARTS)
+        upload = self.begin_multipart(self.bucket + "/open", PARTS)
         has_stubs = bool(uploads_on(volume))
 
         volume.stop()
@@ -31,7 +31,7 @@ class UpgradedUploads(S3Test):
         volume.start()
         cluster.settle()
 
-        self.has(self.bucket + "/finished", b"".join(PARTS))
+        self.assert_object(self.bucket + "/finished", b"".join(PARTS))
         response = self.s3.complete(self.bucket + "/open", upload, PARTS)
         self.assertEqual(text(response, "Code"), "InvalidPart" if has_stubs else None)
 
@@ -52,8 +52,8 @@ class UpgradedUploads(S3Test):
 
         start_together(cluster.volumes)
         cluster.start_master()
-        self.enter(cluster.master)
-        uploads = [self.upload(f"{self.bucket}/{server.name}", PARTS[:1]) for server in servers]
+        self.use_new_bucket(cluster.master)
+        uploads = [self.begin_multipart(f"{self.bucket}/{server.name}", PARTS[:1]) for server in servers]
         for volume in cluster.volumes:
             self.assertEqual(bool(uploads_on(volume)), places_parts and is_on_ext4(volume))
 

@@ -10,9 +10,9 @@ import pathlib
 import shutil
 
 from ciphertexts import FIELDS, CiphertextTest, label_of, larder_decrypt
-from client_keys import FRAME_TEXT, keyed
+from client_keys import FRAME_TEXT, sse_c_headers
 from coding import content, files_of
-from corruption import strip
+from corruption import remove_attributes
 from decrypter import split
 from harness import md5
 from s3 import PART, text
@@ -73,7 +73,7 @@ def rewrite(path, frames, label):
     """Leaves a file that the volume server takes for intact."""
     stored = b"".join(frames)
     fields = os.getxattr(path, FIELDS).replace(label_of(path).encode(), label.encode())
-    strip(path)
+    remove_attributes(path)
     pathlib.Path(path).write_bytes(stored)
     os.setxattr(path, FIELDS, fields)
     created = os.stat(path).st_mtime_ns // 10 ** 6
@@ -92,17 +92,17 @@ class Altered(CiphertextTest):
         """Returns whether the response is a complete success. Fails the test if it has a wrong byte."""
         if not answer or answer.status >= 400:
             return False
-        self.same(answer.body, expected[:len(answer.body)])
+        self.assert_same_bytes(answer.body, expected[:len(answer.body)])
         if len(answer.body) < int(answer.headers["content-length"]):
             return False
-        self.same(answer.body, expected)
+        self.assert_same_bytes(answer.body, expected)
         return True
 
     def check_every_read(self, case, value, is_intact):
         """Only an intact object can be read completely, copied or decrypted. No read gives a wrong byte."""
         name, copy = f"{self.bucket}/{case}", f"{self.bucket}/copy of {case}"
         output = self.cluster.path(case)
-        self.assertEqual(self.succeeds(self.s3.get(name, keyed()), value), is_intact)
+        self.assertEqual(self.succeeds(self.s3.get(name, sse_c_headers()), value), is_intact)
 
         # A range must succeed if the object is intact, and may succeed if it avoids the altered frames.
         for first in (0, FRAME_TEXT - 1, FRAME_TEXT, 2 * FRAME_TEXT, len(PART) - 1, len(PART)):
@@ -111,11 +111,11 @@ class Altered(CiphertextTest):
         self.assertEqual(self.succeeds(self.get_range(name, 0, ""), value), is_intact)
         self.succeeds(self.get_range(name, "", 3), value[-3:])
 
-        for fields in ({}, keyed()):
-            answer = self.s3.copy(name, copy, {**keyed(source=True), **fields})
+        for fields in ({}, sse_c_headers()):
+            answer = self.s3.copy(name, copy, {**sse_c_headers(source=True), **fields})
             self.assertEqual(bool(text(answer, "ETag")), is_intact, answer)
             self.expect(self.s3.head(copy, fields), 200 if is_intact else 404)
-        answer = self.s3.copy(name, copy, keyed(source=True), uploadId=self.upload(copy), partNumber=1)
+        answer = self.s3.copy(name, copy, sse_c_headers(source=True), uploadId=self.begin_multipart(copy), partNumber=1)
         self.assertEqual(bool(text(answer, "ETag")), is_intact, answer)
 
         done = larder_decrypt(self.path_of(case), "-o", output)

@@ -1,6 +1,6 @@
 """The permission `ciphertext` reads encrypted objects as they are stored, and restores them.
 
-keyed() returns the headers with which a client sends its own encryption key (SSE-C). Encryption adds
+sse_c_headers() returns the headers with which a client sends its own encryption key (SSE-C). Encryption adds
 FRAME_OVERHEAD, 56 bytes, to a small object. A backup user who sends no encryption key gets the ciphertext,
 and the header LABEL, which describes it. Uploading both under the original name restores the encrypted
 object. MD5 is the metadata in which rclone keeps a checksum.
@@ -10,7 +10,7 @@ import json
 import os
 
 from access import file_with
-from client_keys import FRAME_OVERHEAD, blocking, keyed
+from client_keys import FRAME_OVERHEAD, encryption_that_blocks, sse_c_headers
 from depositing import BODY, DepositTest, SecretMasters
 from harness import fetch
 from s3 import S3Test, b64, endpoint_of, text, texts, with_endpoint
@@ -35,7 +35,7 @@ class CiphertextTest(S3Test):
 
     def back_up(self, plain, fields=None):
         """Stores /files/a encrypted. Returns the ciphertext and the metadata that the backup user reads."""
-        self.ok(self.root.put("/files/a", plain, {**keyed(), **(fields or {})}))
+        self.ok(self.root.put("/files/a", plain, {**sse_c_headers(), **(fields or {})}))
         response = self.ok(self.s3.get("/files/a"))
         return response.body, {name: value for name, value in response.headers.items() if "-meta-" in name}
 
@@ -44,17 +44,17 @@ class CiphertextTest(S3Test):
         for client, size in (self.root, 5), (self.s3, 5 + FRAME_OVERHEAD):
             self.assertEqual(texts(client.get("/files"), "Contents/Size"), [str(size)])
             self.assertEqual(texts(client.get("/files", versions=""), "Version/Size"), [str(size)])
-            response = self.ok(client.get("/files/a", keyed()))
+            response = self.ok(client.get("/files/a", sse_c_headers()))
             self.assertEqual((response.body, response.headers.get(LABEL)), (b"plain", None))
 
         response = self.s3.get("/files/a", {"Range": "bytes=50-"})
         self.assertEqual((response.body, response.headers["content-range"]), (stored[50:], "bytes 50-60/61"))
-        self.refused(self.root.get("/files/a"), 400, "InvalidRequest")
-        self.refused(self.s3.get("/files/a", partNumber=1), 400, "InvalidRequest")
+        self.assert_s3_error(self.root.get("/files/a"), 400, "InvalidRequest")
+        self.assert_s3_error(self.s3.get("/files/a", partNumber=1), 400, "InvalidRequest")
 
     def test_the_marker_of_a_folder_is_listed_as_empty(self):
         for name, value in ("empty", b""), ("folder/", b""), ("full/", b"x"):
-            self.ok(self.root.put("/files/" + name, value, keyed()))
+            self.ok(self.root.put("/files/" + name, value, sse_c_headers()))
         self.assertEqual(texts(self.s3.get("/files"), "Contents/Size"), ["56", "0", "57"])
 
     def test_full_metadata_survives_and_no_checksum_of_ciphertext_does(self):
@@ -63,7 +63,7 @@ class CiphertextTest(S3Test):
         self.assertNotIn(MD5, fields)
         fields["x-amz-checksum-sha256"] = b64(hashlib.sha256(stored).digest())
         self.ok(self.s3.put("/files/a", stored, fields))
-        response = self.ok(self.root.get("/files/a", {**keyed(), "x-amz-checksum-mode": "ENABLED"}))
+        response = self.ok(self.root.get("/files/a", {**sse_c_headers(), "x-amz-checksum-mode": "ENABLED"}))
         self.assertEqual(response.body, b"plain")
         self.assertEqual({name: value for name, value in response.headers.items()
                           if "-meta-" in name or "checksum" in name}, own)
@@ -86,32 +86,32 @@ class CiphertextTest(S3Test):
                 (self.s3, "a", stored, {LABEL: marker + " 6 1x6"}, 400, "its size"),
                 (self.s3, "a", stored, {LABEL: marker}, 400, "not the label"),
                 (self.s3, "a", stored, {LABEL: "1 x"}, 400, "not the label"),
-                (self.s3, "a", stored, {**fields, **keyed()}, 400, "twice")]:
+                (self.s3, "a", stored, {**fields, **sse_c_headers()}, 400, "twice")]:
             with self.subTest(why):
                 response = self.expect(client.put("/files/" + name, body, sent), status)
                 self.assertIn(why, text(response, "Message"))
-                self.assertEqual(self.root.get("/files/a", keyed()).body, b"plain")
+                self.assertEqual(self.root.get("/files/a", sse_c_headers()).body, b"plain")
 
         # An object that only begins like ciphertext is an ordinary object.
         self.ok(self.s3.put("/files/similar", stored[:8] + bytes(len(stored) - 8)))
 
         # A bucket that blocks SSE-C refuses a restore.
-        self.ok(self.root.put("/files", blocking(b"SSE-C"), encryption=""))
-        self.refused(self.s3.put("/files/a", stored, fields), 403, "AccessDenied")
+        self.ok(self.root.put("/files", encryption_that_blocks(b"SSE-C"), encryption=""))
+        self.assert_s3_error(self.s3.put("/files/a", stored, fields), 403, "AccessDenied")
 
         # So does a store without --client-keys.
         self.start()
-        self.refused(self.s3.put("/files/a", stored, fields), 501, "NotImplemented")
+        self.assert_s3_error(self.s3.put("/files/a", stored, fields), 501, "NotImplemented")
 
     def test_a_copy_under_another_name_can_be_copied_back(self):
         stored, fields = self.back_up(b"plain")
 
         # Under another name, the ciphertext and its label are an ordinary object.
         self.ok(self.root.put("/files/copy", stored, fields))
-        self.has("/files/copy", stored, fields)
-        self.refused(self.root.copy("/files/copy", "/files/a"), 403, "AccessDenied")
+        self.assert_object("/files/copy", stored, fields)
+        self.assert_s3_error(self.root.copy("/files/copy", "/files/a"), 403, "AccessDenied")
         self.ok(self.s3.copy("/files/copy", "/files/a"))
-        self.assertEqual(self.root.get("/files/a", keyed()).body, b"plain")
+        self.assertEqual(self.root.get("/files/a", sse_c_headers()).body, b"plain")
 
     def test_a_restore_in_parts(self):
         plain = os.urandom(PART + 9)
@@ -119,19 +119,19 @@ class CiphertextTest(S3Test):
         parts = [stored[:PART], stored[PART:]]
 
         # Beginning a restore needs the permission, and an upload without the label refuses ciphertext.
-        self.refused(self.root.post("/files/a", None, fields, uploads=""), 403, "AccessDenied")
-        self.refused(self.s3.put("/files/a", parts[0], uploadId=self.upload("/files/a"), partNumber=1),
-                     400, "InvalidArgument")
+        self.assert_s3_error(self.root.post("/files/a", None, fields, uploads=""), 403, "AccessDenied")
+        self.assert_s3_error(self.s3.put("/files/a", parts[0], uploadId=self.begin_multipart("/files/a"), partNumber=1),
+                             400, "InvalidArgument")
 
-        upload = self.upload("/files/a", parts, {**fields, "x-amz-checksum-algorithm": "CRC32"})
-        self.refused(self.root.complete("/files/a", upload, parts), 403, "AccessDenied")
+        upload = self.begin_multipart("/files/a", parts, {**fields, "x-amz-checksum-algorithm": "CRC32"})
+        self.assert_s3_error(self.root.complete("/files/a", upload, parts), 403, "AccessDenied")
         for _ in range(2):  # A client may repeat the completion.
             self.ok(self.s3.complete("/files/a", upload, parts, {"x-amz-mp-object-size": str(len(stored))}))
-        response = self.ok(self.root.get("/files/a", {**keyed(), "x-amz-checksum-mode": "ENABLED"}))
+        response = self.ok(self.root.get("/files/a", {**sse_c_headers(), "x-amz-checksum-mode": "ENABLED"}))
         self.assertTrue(response.body == plain)
         self.assertNotIn("x-amz-checksum-crc32", response.headers)
 
-        pieces = [self.root.get("/files/a", keyed(), partNumber=number) for number in (1, 2)]
+        pieces = [self.root.get("/files/a", sse_c_headers(), partNumber=number) for number in (1, 2)]
         self.assertEqual([piece.headers.get("x-amz-mp-parts-count") for piece in pieces], ["2", "2"])
         self.assertTrue(b"".join(piece.body for piece in pieces) == plain)
 
@@ -141,8 +141,8 @@ class ListingTest(S3Test, ShardsTest):
         cluster = self.new_store(**with_endpoint("--client-keys", volumes=1))
         other = cluster.join(["--client-keys"])
         cluster.wait_settled()
-        self.enter(cluster.master)
-        self.ok(self.s3.put(cluster.key_of(other, self.bucket + "/a"), b"plain", keyed()))
+        self.use_new_bucket(cluster.master)
+        self.ok(self.s3.put(cluster.key_of(other, self.bucket + "/a"), b"plain", sse_c_headers()))
         listed, = json.loads(fetch("GET", cluster.url + self.bucket + "/a?list&sizes").body)["values"]
         self.assertEqual((listed["size"], listed["encrypted_size"]), (5, 5 + FRAME_OVERHEAD))
         self.assertEqual(texts(self.s3.get(self.bucket), "Contents/ETag"), [f'"{listed["md5"]}"'])
@@ -156,11 +156,11 @@ class FollowerTest(DepositTest):
     def test_a_restore_through_a_follower(self):
         self.use(self.cluster, account=ROOT)
         self.await_deposits()  # The follower now sends large uploads straight to the volumes.
-        self.ok(self.s3.put(self.object_key, BODY, keyed()))
+        self.ok(self.s3.put(self.object_key, BODY, sse_c_headers()))
         self.s3.account = BACKUP
         response = self.ok(self.s3.get(self.object_key))
 
         # The ciphertext is refused without its label, and restored with it.
-        self.refused(self.s3.put(self.object_key, response.body), 400, "InvalidArgument")
+        self.assert_s3_error(self.s3.put(self.object_key, response.body), 400, "InvalidArgument")
         self.ok(self.s3.put(self.object_key, response.body, {LABEL: response.headers[LABEL]}))
-        self.assertTrue(self.s3.get(self.object_key, keyed()).body == BODY)
+        self.assertTrue(self.s3.get(self.object_key, sse_c_headers()).body == BODY)

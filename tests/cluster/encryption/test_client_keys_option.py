@@ -1,9 +1,9 @@
 """A new store of `larder server` has the option --client-keys, unless the operator turns it off.
 
-With that option, a client can send its own encryption key (SSE-C), in the headers that keyed() returns.
+With that option, a client can send its own encryption key (SSE-C), in the headers that sse_c_headers() returns.
 Without it, such an upload gets 501 Not Implemented.
 """
-from client_keys import keyed
+from client_keys import sse_c_headers
 from failover import FailoverTest
 from supervised import ServerTest
 from waiting import wait_for
@@ -11,7 +11,7 @@ from waiting import wait_for
 
 def put_encrypted(machine):
     """Returns the status of an upload with SSE-C."""
-    return machine.s3().put("/photos/k", b"confidential", keyed()).status
+    return machine.s3().put("/photos/k", b"confidential", sse_c_headers()).status
 
 
 class OneMachine(ServerTest):

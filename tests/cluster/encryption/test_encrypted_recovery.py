@@ -10,7 +10,7 @@ import random
 
 import decrypter
 from ciphertexts import CiphertextTest, label_of, larder_decrypt
-from client_keys import FRAME_TEXT, KEY, keyed
+from client_keys import FRAME_TEXT, KEY, sse_c_headers
 from coding import PAUSED, convert, files_of, labels_of, wait_labels
 from command_runner import ANY
 from corruption import flip_in_file
@@ -40,14 +40,14 @@ class Recovery(CiphertextTest):
         self.assertEqual(texts(self.s3.get(self.bucket), "Contents/Size"),
                          [str(len(self.objects[name][0])) for name in sorted(self.objects)])
         for name, (value, edges) in self.objects.items():
-            self.same(self.ok(self.s3.get(name, keyed())).body, value, name)
+            self.assert_same_bytes(self.ok(self.s3.get(name, sse_c_headers())).body, value, name)
             self.expect(self.s3.get(name), 400)  # The encryption key is missing.
             near = sorted({offset + step for offset in edges
                            for step in (-1, 0, 1) if 0 <= offset + step < len(value)})
             for index in self.random.sample(range(len(near)), min(ranges, len(near))):
                 first, last = near[index], self.random.choice(near[index:index + 5])
-                self.same(self.expect(self.get_range(name, first, last), 206).body, value[first:last + 1],
-                          (name, first, last))
+                self.assert_same_bytes(self.expect(self.get_range(name, first, last), 206).body, value[first:last + 1],
+                                       (name, first, last))
 
     def check_files(self):
         """Decrypts every object's files with the independent decrypter and with `larder decrypt`."""
@@ -56,10 +56,10 @@ class Recovery(CiphertextTest):
             paths, is_coded = [file.path for file in files], files[0].label != "replica"
             stored = b"".join(map(self.read, paths[:2 if is_coded else 1]))
             (label,) = set(map(label_of, paths))
-            self.same(decrypter.decrypt(KEY, name, stored, label), value, name)
+            self.assert_same_bytes(decrypter.decrypt(KEY, name, stored, label), value, name)
             done = larder_decrypt(*(reversed(paths) if is_coded else paths[1:]))
             self.assertEqual((done.returncode, done.stderr), (0, b""))
-            self.same(done.stdout, value, name)
+            self.assert_same_bytes(done.stdout, value, name)
 
     def lose_and_repair(self):
         self.cluster.settle()
@@ -126,7 +126,7 @@ class Recovery(CiphertextTest):
         name = self.bucket + "/unequal"
         for file in files_of(self.cluster, name):
             flip_in_file(file.path, 100)
-        self.same(self.expect(self.get_range(name, "", 9), 206).body, PART[-9:])
+        self.assert_same_bytes(self.expect(self.get_range(name, "", 9), 206).body, PART[-9:])
 
     def test_ranges_salvage_a_corrupt_object(self):
         name = self.bucket + "/corrupt"
@@ -139,5 +139,5 @@ class Recovery(CiphertextTest):
         # The command cannot decrypt, and advises ranges. Those before and after the flipped bit work.
         done = self.cluster.run_larder("get", "--salvage", name, self.cluster.path("out"), exit_status=1)
         self.assertIn("--range", done.stderr)
-        self.same(self.get_range(name, 0, 999999).body, value[:1000000])
-        self.same(self.get_range(name, 3 << 20, "").body, value[3 << 20:])
+        self.assert_same_bytes(self.get_range(name, 0, 999999).body, value[:1000000])
+        self.assert_same_bytes(self.get_range(name, 3 << 20, "").body, value[3 << 20:])

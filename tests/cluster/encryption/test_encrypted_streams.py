@@ -1,13 +1,13 @@
 """Encrypted transfers draw new salts, verify digests, survive stalls and aborts, and need little memory.
 
-keyed() returns the headers with which a client sends its own encryption key (SSE-C). Objects are encrypted in
+sse_c_headers() returns the headers with which a client sends its own encryption key (SSE-C). Objects are encrypted in
 frames of FRAME_TEXT bytes, and PART has 5 MiB.
 """
 import os
 import resource
 
 from ciphertexts import CiphertextTest, larder_decrypt
-from client_keys import FRAME_TEXT, keyed
+from client_keys import FRAME_TEXT, sse_c_headers
 from coding import files_of, parse_path
 from depositing import temporary_files
 from harness import SANITIZED, SLOW, Raw
@@ -32,36 +32,36 @@ class Streams(CiphertextTest):
             return (temporary_files(self.cluster.volumes) or files_of(self.cluster, self.object_key)
                     or self.files_below(PART_KEYS))
         wait_for("no file is left", lambda: not leftovers())
-        self.expect(self.s3.head(self.object_key, keyed()), 404)
+        self.expect(self.s3.head(self.object_key, sse_c_headers()), 404)
 
     def stalled_download(self):
         """Returns a connection that has read only the first byte of the object's response."""
         connection = self.enterContext(Raw(self.s3.port, 60 * SLOW, rcvbuf=FRAME_TEXT))
-        connection.send(self.s3.request_head("GET", self.object_key, None, keyed()))
+        connection.send(self.s3.request_head("GET", self.object_key, None, sse_c_headers()))
         connection.buffer = connection.sock.recv(1)
         return connection
 
     def test_equal_uploads_have_distinct_salts(self):
-        part, salts = {"uploadId": self.upload(self.object_key, fields=keyed()), "partNumber": 1}, set()
+        part, salts = {"uploadId": self.begin_multipart(self.object_key, fields=sse_c_headers()), "partNumber": 1}, set()
         for _ in range(3):
-            self.ok(self.s3.put(self.object_key, b"same", keyed()))
-            self.ok(self.s3.put(self.object_key, b"same", keyed(), **part))
+            self.ok(self.s3.put(self.object_key, b"same", sse_c_headers()))
+            self.ok(self.s3.put(self.object_key, b"same", sse_c_headers(), **part))
             self.ok(self.s3.copy(self.object_key, self.object_key + "-copy",
-                                 {**keyed(), **keyed(source=True)}))
+                                 {**sse_c_headers(), **sse_c_headers(source=True)}))
             self.cluster.settle()
             salts |= {self.read(path)[SALT] for prefix in (self.object_key, PART_KEYS)
                       for path in self.files_below(prefix)}
         self.assertEqual(len(salts), 9)  # Each of the three rounds has stored an object, a part and a copy.
 
     def test_a_wrong_digest_stores_nothing(self):
-        upload = self.upload(self.object_key, fields=keyed())
+        upload = self.begin_multipart(self.object_key, fields=sse_c_headers())
         for size in (0, 1, FRAME_TEXT, MIB + 1):
             for header, length in (("Content-MD5", 16), ("x-amz-checksum-crc32", 4),
                                    ("x-amz-checksum-sha256", 32)):
                 for query in ({}, {"uploadId": upload, "partNumber": 1}):
-                    fields = {**keyed(), header: b64(b"x" * length)}
-                    self.refused(self.s3.put(self.object_key, PART[:size], fields, **query), 400, "BadDigest")
-        self.assertEqual(texts(self.ok(self.s3.get(self.object_key, keyed(), uploadId=upload)), "Part/Size"),
+                    fields = {**sse_c_headers(), header: b64(b"x" * length)}
+                    self.assert_s3_error(self.s3.put(self.object_key, PART[:size], fields, **query), 400, "BadDigest")
+        self.assertEqual(texts(self.ok(self.s3.get(self.object_key, sse_c_headers(), uploadId=upload)), "Part/Size"),
                          [])
         self.assert_nothing_is_stored()
 
@@ -71,28 +71,28 @@ class Streams(CiphertextTest):
         for name in right, wrong:
             self.ok(self.s3.put(name, name.encode()))
         os.replace(files_of(self.cluster, wrong)[0].path, files_of(self.cluster, right)[0].path)
-        self.assertEqual(texts(self.s3.copy(right, self.object_key, keyed()), "ETag"), [])
+        self.assertEqual(texts(self.s3.copy(right, self.object_key, sse_c_headers()), "ETag"), [])
         self.assert_nothing_is_stored()
 
     def test_stalled_and_aborted_uploads(self):
         for sent in (0, 1, FRAME_TEXT, FRAME_TEXT + 1, len(PART) - 1):
             # Two uploads stop after `sent` bytes. One is aborted, and the slow one continues afterwards.
-            fields = {**keyed(), "Expect": "100-continue"}
+            fields = {**sse_c_headers(), "Expect": "100-continue"}
             with self.s3.begin("PUT", self.object_key + "-slow", PART, fields) as slow:
                 self.expect(slow.answer(), 100)
                 slow.send(PART[:sent])
                 with self.s3.begin("PUT", self.object_key, PART, fields) as aborted:
                     self.expect(aborted.answer(), 100)
                     aborted.send(PART[:sent])
-                self.expect(self.s3.head(self.object_key, keyed()), 404)
+                self.expect(self.s3.head(self.object_key, sse_c_headers()), 404)
                 self.ok(slow.send(PART[sent:]).answer())
-            self.same(self.s3.get(self.object_key + "-slow", keyed()).body, PART)
+            self.assert_same_bytes(self.s3.get(self.object_key + "-slow", sse_c_headers()).body, PART)
         self.assert_nothing_is_stored()
 
     def test_a_volume_that_stalls_an_upload(self):
         value, sent = PART * 6, 0
         with self.s3.begin("PUT", self.object_key, value,
-                           {**keyed(), "Expect": "100-continue"}) as connection:
+                           {**sse_c_headers(), "Expect": "100-continue"}) as connection:
             self.expect(connection.answer(), 100)
 
             # The client sends until every buffer is full.
@@ -105,7 +105,7 @@ class Streams(CiphertextTest):
             self.cluster.volumes[0].resume()
             connection.sock.settimeout(60 * SLOW)
             self.ok(connection.send(value[sent:]).answer())
-        self.same(self.s3.get(self.object_key, keyed()).body, value)
+        self.assert_same_bytes(self.s3.get(self.object_key, sse_c_headers()).body, value)
 
     def test_stalled_and_aborted_downloads(self):
         value = self.put_keyed(self.object_key, PART * 4)
@@ -113,14 +113,14 @@ class Streams(CiphertextTest):
         slow, aborted, orphaned, _ = (self.stalled_download() for _ in range(4))
 
         # Stalled downloads hold up no other download, and one of them can still finish.
-        self.same(self.s3.get(self.object_key, keyed()).body, value)
+        self.assert_same_bytes(self.s3.get(self.object_key, sse_c_headers()).body, value)
         aborted.close()
-        self.same(self.ok(slow.answer()).body, value)
+        self.assert_same_bytes(self.ok(slow.answer()).body, value)
 
         # If the volume server dies, the download ends without a wrong byte.
         self.cluster.volumes[0].kill()
         body = self.ok(orphaned.answer()).body
-        self.same(body, value[:len(body)])
+        self.assert_same_bytes(body, value[:len(body)])
 
     def test_memory_does_not_grow_with_the_object(self):
         if SANITIZED:
@@ -132,8 +132,8 @@ class Streams(CiphertextTest):
             self.put_keyed(self.object_key, value)
             slow = self.stalled_download()
             self.ok(self.s3.copy(self.object_key, self.object_key + "-copy",
-                                 {**keyed(), **keyed(source=True)}))
-            self.same(slow.answer().body, value)
+                                 {**sse_c_headers(), **sse_c_headers(source=True)}))
+            self.assert_same_bytes(slow.answer().body, value)
             peaks.append(self.cluster.master.peak_memory())
         self.assertLess(peaks[1] - peaks[0], 16 * MIB)
 
@@ -141,4 +141,4 @@ class Streams(CiphertextTest):
         self.cluster.settle()
         done = larder_decrypt(files_of(self.cluster, self.object_key)[0].path,
                               preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_DATA, (16 * MIB,) * 2))
-        self.same(done.stdout, value, done.stderr)
+        self.assert_same_bytes(done.stdout, value, done.stderr)

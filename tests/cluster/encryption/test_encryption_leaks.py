@@ -11,7 +11,7 @@ import tempfile
 import zlib
 
 from ciphertexts import CiphertextTest
-from client_keys import KEY, OTHER_KEY, keyed
+from client_keys import KEY, OTHER_KEY, sse_c_headers
 from coding import content
 from depositing import BODY, DepositTest, SecretMasters
 from s3 import b64
@@ -48,25 +48,25 @@ class Leaks(CiphertextTest, DepositTest):
                       "x-amz-checksum-" + algorithm: b64(sums[algorithm])}
 
             if way in ("open", "joined"):
-                upload = self.upload(path, fields={**key, "x-amz-checksum-algorithm": algorithm.upper()})
+                upload = self.begin_multipart(path, fields={**key, "x-amz-checksum-algorithm": algorithm.upper()})
                 query = {"uploadId": upload, "partNumber": 1}
             if way == "deposit":
-                with self.counting(adopted=1):
+                with self.expecting_deposits(adopted=1):
                     self.ok(self.s3.put(path, value, fields))
             else:
                 tag = self.ok(self.s3.put(path, value, fields, **query)).headers["etag"]
 
             # Refused requests, reads and copies must leave no trace either.
-            self.refused(self.s3.put(path, value[::-1], {**key, "Content-MD5": b64(sums["md5"])}, **query),
-                         400, "BadDigest")
+            self.assert_s3_error(self.s3.put(path, value[::-1], {**key, "Content-MD5": b64(sums["md5"])}, **query),
+                                 400, "BadDigest")
             if way == "joined":
                 checksum = "<Checksum{0}>{1}</Checksum{0}>".format(algorithm.upper(), b64(sums[algorithm]))
                 self.join(path, upload, {1: f"<ETag>{tag}</ETag>{checksum}"}, key)
             if way != "open":
-                self.same(self.ok(self.s3.get(path, {**key, "x-amz-checksum-mode": "ENABLED"})).body, value)
+                self.assert_same_bytes(self.ok(self.s3.get(path, {**key, "x-amz-checksum-mode": "ENABLED"})).body, value)
             if way != "open" and key:
-                self.expect(self.s3.get(path, keyed(OTHER_KEY)), 403)
-                self.ok(self.s3.copy(path, path + "-copy", {**keyed(source=True), **keyed(OTHER_KEY),
+                self.expect(self.s3.get(path, sse_c_headers(OTHER_KEY)), 403)
+                self.ok(self.s3.copy(path, path + "-copy", {**sse_c_headers(source=True), **sse_c_headers(OTHER_KEY),
                                                             "x-amz-checksum-algorithm": algorithm.upper()}))
         return secrets
 
@@ -90,7 +90,7 @@ class Leaks(CiphertextTest, DepositTest):
         self.use(cluster)
         self.await_deposits()
 
-        control, secrets = self.upload_in_every_way("plain", {}), self.upload_in_every_way("secret", keyed())
+        control, secrets = self.upload_in_every_way("plain", {}), self.upload_in_every_way("secret", sse_c_headers())
         secrets += [("key", value) for key in (KEY, OTHER_KEY) for value in (key, digests(key)["md5"])]
         cluster.settle()
         self.backup(cluster)

@@ -1,7 +1,7 @@
 """Disks lose their attributes, and the index is rebuilt. No client may then get ciphertext as the object.
 
 The label is the header Larder-Encrypted, which marks a file as ciphertext. It is kept in the file's extended
-attributes and in the index. strip() removes those attributes, save() and put_back() preserve files with them,
+attributes and in the index. remove_attributes() removes those attributes, save() and put_back() preserve files with them,
 and rebuild() replaces the index with what the disks show. status=1 expects a command to report a problem.
 wait_labels() is unrelated: it waits for an object's replicas or fragments.
 """
@@ -10,10 +10,10 @@ import pathlib
 
 from access import file_with
 from ciphertexts import CiphertextTest, label_of, larder_decrypt
-from client_keys import FRAME_TEXT, keyed
+from client_keys import FRAME_TEXT, sse_c_headers
 from coded_recovery import put_back, save
 from coding import PAUSED, content, convert, files_of, labels_of, wait_labels
-from corruption import strip
+from corruption import remove_attributes
 from locks import versioning
 from s3 import endpoint_of, texts
 from waiting import wait_for
@@ -36,7 +36,7 @@ class LostLabels(CiphertextTest):
         """Checks that no read succeeds: with or without the key, as ciphertext, by a copy or natively."""
         backup = endpoint_of(self.cluster.master, account=("backup", "pw"))
         self.assertIn(LOST_LABEL, self.expect(self.s3.get(name), 400).body)
-        self.assertIn(LOST_LABEL, self.expect(self.s3.get(name, keyed()), 500).body)
+        self.assertIn(LOST_LABEL, self.expect(self.s3.get(name, sse_c_headers()), 500).body)
         self.assertIn(LOST_LABEL, self.expect(backup.get(name), 400).body)
         self.assertIn(LOST_LABEL, self.s3.copy(name, name + " copy").body)
         self.assertGreaterEqual(self.cluster.get(name).status, 400)
@@ -51,25 +51,25 @@ class LostLabels(CiphertextTest):
         plain = self.bucket + "/text"
         self.ok(self.s3.put(plain, self.value))
         for name in *values, plain:
-            strip(*self.paths(name))
+            remove_attributes(*self.paths(name))
 
         self.assertEqual(self.rebuild(self.cluster, status=1).count(LOST_LABEL), len(values))
         self.assertEqual(self.findings(), [("label", name) for name in values])
         self.assertEqual(texts(self.s3.get(self.bucket), "Contents/Size"),
                          [str(len(value)) for value in (*values.values(), self.value)])
-        self.has(plain, self.value)
+        self.assert_object(plain, self.value)
 
         # Each object is refused, until it is decrypted from its file and uploaded again.
         for name, value in values.items():
             self.assert_refused(name)
             self.put_keyed(name, larder_decrypt(self.paths(name)[0]).stdout)
-            self.same(self.ok(self.s3.get(name, keyed())).body, value)
+            self.assert_same_bytes(self.ok(self.s3.get(name, sse_c_headers())).body, value)
         self.assertTrue(self.verify(self.cluster)["ok"])
 
     def test_a_label_stays_lost_until_the_original_attributes_return(self):
         kept, repaired = self.paths(self.name)
         original = {name: os.getxattr(kept, name) for name in os.listxattr(kept)}
-        strip(kept, repaired)
+        remove_attributes(kept, repaired)
         self.rebuild(self.cluster, status=1)
 
         # The repaired replica is marked as having lost its label.
@@ -77,18 +77,18 @@ class LostLabels(CiphertextTest):
         self.repair(self.cluster, "--settle", "1ms", status=1)
         wait_labels(self.cluster, self.name, ["replica"] * 2)
         self.assertEqual(label_of(repaired), "lost")
-        self.same(larder_decrypt(repaired).stdout, self.value)
+        self.assert_same_bytes(larder_decrypt(repaired).stdout, self.value)
 
         self.rebuild(self.cluster, status=1)
         self.assert_refused(self.name)
         self.assertEqual(self.findings(), [("label", self.name)])
 
         # The original attributes on one replica make the object readable again.
-        strip(kept)
+        remove_attributes(kept)
         for name, value in original.items():
             os.setxattr(kept, name, value)
         self.rebuild(self.cluster)
-        self.same(self.ok(self.s3.get(self.name, keyed())).body, self.value)
+        self.assert_same_bytes(self.ok(self.s3.get(self.name, sse_c_headers())).body, self.value)
         self.assertTrue(self.verify(self.cluster)["ok"])
 
     def test_verify_reports_a_label_that_only_the_index_has_lost(self):
@@ -96,7 +96,7 @@ class LostLabels(CiphertextTest):
         latest = self.put_keyed(self.name, b"latest")
         paths = self.paths(self.name)
         original = save(files_of(self.cluster, self.name))
-        strip(*paths)
+        remove_attributes(*paths)
         self.rebuild(self.cluster, status=1)
 
         put_back(original)
@@ -104,14 +104,14 @@ class LostLabels(CiphertextTest):
         self.assertIn("rebuild the index", self.verify(self.cluster, 1)["findings"][0]["detail"])
 
         self.rebuild(self.cluster)
-        self.same(self.ok(self.s3.get(self.name, keyed())).body, latest)
-        self.same(self.ok(self.s3.get(self.name, keyed(), versionId="null")).body, self.value)
+        self.assert_same_bytes(self.ok(self.s3.get(self.name, sse_c_headers())).body, latest)
+        self.assert_same_bytes(self.ok(self.s3.get(self.name, sse_c_headers(), versionId="null")).body, self.value)
         self.assertTrue(self.verify(self.cluster)["ok"])
 
     def test_a_master_that_asks_the_volumes_for_the_metadata(self):
         paths = self.paths(self.name)
         stored = self.read(paths[0])
-        strip(*paths)
+        remove_attributes(*paths)
         for path in paths:
             os.truncate(path, 0)  # The rebuild then records no metadata.
         self.assertNotIn(LOST_LABEL, self.rebuild(self.cluster, status=1))
@@ -125,7 +125,7 @@ class LostLabels(CiphertextTest):
         """Release 1.5.0 rebuilt such indexes. This rebuild does so because it sees other bytes."""
         kept, repaired = paths = self.paths(self.name)
         stored = self.read(kept)
-        strip(*paths)
+        remove_attributes(*paths)
         for path in paths:
             pathlib.Path(path).write_bytes(bytes(len(stored)))
         self.rebuild(self.cluster)
@@ -144,7 +144,7 @@ class LostLabels(CiphertextTest):
     def test_a_repair_copies_a_label_that_only_the_index_has_lost(self):
         kept, repaired = self.paths(self.name)
         original = save(files_of(self.cluster, self.name)[:1])
-        strip(kept, repaired)
+        remove_attributes(kept, repaired)
         self.rebuild(self.cluster, status=1)
 
         put_back(original)
@@ -161,34 +161,34 @@ class LostLabels(CiphertextTest):
         convert(cluster, name, "2+1")
         wait_labels(cluster, name, labels_of("2+1"))
         original = save(files_of(cluster, name))
-        strip(*self.paths(name))
+        remove_attributes(*self.paths(name))
         self.rebuild(cluster, status=1)
 
         # The attributes also had the manifest, which describes the fragments, so the new index lacks it.
-        self.assertIn(b"fragments", self.expect(self.s3.get(name, keyed()), 503).body)
+        self.assertIn(b"fragments", self.expect(self.s3.get(name, sse_c_headers()), 503).body)
 
         put_back(original)
         wait_for("the master has the manifest", lambda: cluster.request("REBALANCE", name).status == 204,
                  every=0.2)
         self.expect(self.s3.get(name), 400)
-        self.same(self.ok(self.s3.get(name, keyed())).body, self.value)
+        self.assert_same_bytes(self.ok(self.s3.get(name, sse_c_headers())).body, self.value)
 
     def test_the_label_in_the_index_is_enough_without_a_rebuild(self):
-        strip(*self.paths(self.name))
+        remove_attributes(*self.paths(self.name))
         self.cluster.run_larder("verify")
-        self.same(self.ok(self.s3.get(self.name, keyed())).body, self.value)
+        self.assert_same_bytes(self.ok(self.s3.get(self.name, sse_c_headers())).body, self.value)
 
     def test_a_plain_object_that_looks_like_ciphertext(self):
         # A plain object has the bytes of ciphertext. One replica keeps its attributes, which show that.
         stored = self.read(self.paths(self.name)[0])
         self.ok(self.s3.put(self.bucket + "/copy", stored))
-        strip(self.paths(self.bucket + "/copy")[0])
+        remove_attributes(self.paths(self.bucket + "/copy")[0])
         self.rebuild(self.cluster)
-        self.has(self.bucket + "/copy", stored)
+        self.assert_object(self.bucket + "/copy", stored)
 
         # A store whose disks have never had an encrypted object needs no attributes for that.
         self.cluster = self.keyed_store()
         self.ok(self.s3.put(self.bucket + "/copy", stored))
-        strip(*self.paths(self.bucket + "/copy"))
+        remove_attributes(*self.paths(self.bucket + "/copy"))
         self.rebuild(self.cluster)
-        self.has(self.bucket + "/copy", stored)
+        self.assert_object(self.bucket + "/copy", stored)

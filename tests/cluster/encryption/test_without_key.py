@@ -1,6 +1,6 @@
 """The native API, the commands and the console cannot send a client's key, so they never get ciphertext.
 
-keyed() returns the headers with which a client sends its own encryption key (SSE-C). The label is the stored
+sse_c_headers() returns the headers with which a client sends its own encryption key (SSE-C). The label is the stored
 header Larder-Encrypted. UNLINK hides an object, but keeps its files.
 """
 import io
@@ -11,7 +11,7 @@ import zipfile
 
 import coding
 from access import Secret, file_with
-from client_keys import FRAME_OVERHEAD, keyed
+from client_keys import FRAME_OVERHEAD, sse_c_headers
 from command_runner import run_larder
 from console import Console
 from console_user import User, text_of
@@ -35,7 +35,7 @@ class WithoutKey(S3Test):
         super().setUp()
         self.key = self.bucket + "/secret.png"
         self.dir = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
-        self.ok(self.s3.put(self.key, TEXT, keyed()))
+        self.ok(self.s3.put(self.key, TEXT, sse_c_headers()))
 
     def assert_succeeds(self, *args):
         """Checks that the command succeeds without mentioning the encryption, and returns it."""
@@ -47,14 +47,14 @@ class WithoutKey(S3Test):
         self.assertIn(REASON, self.cluster.run_larder(*args, exit_status=1).stderr_bytes)
 
     def assert_intact(self, value=TEXT):
-        self.assertEqual(self.ok(self.s3.get(self.key, keyed())).body, value)
+        self.assertEqual(self.ok(self.s3.get(self.key, sse_c_headers())).body, value)
         self.assertIn(REASON, self.expect(self.cluster.get(self.key), 400).body)
 
     def test_native_requests(self):
         url = self.cluster.url + self.key
         self.assertIn(REASON, self.expect(fetch("GET", url + "?relay"), 400).body)
         self.assertIn(REASON, self.expect(fetch("PUT", f"{url}2?from={self.key}", b""), 400).body)
-        self.assertIn(b"S3 port", self.expect(fetch("PUT", url, b"plain", keyed()), 501).body)
+        self.assertIn(b"S3 port", self.expect(fetch("PUT", url, b"plain", sse_c_headers()), 501).body)
 
         # The volume server refuses a redirected read too.
         for query in "?redirect", "?avoid=other":
@@ -94,10 +94,10 @@ class WithoutKey(S3Test):
         self.assert_succeeds("verify", "--deep")
 
     def put_encrypted_parts(self, parts):
-        upload = text(self.ok(self.s3.post(self.key, None, keyed(), uploads="")), "UploadId")
+        upload = text(self.ok(self.s3.post(self.key, None, sse_c_headers(), uploads="")), "UploadId")
         document = "<CompleteMultipartUpload>"
         for number, part in enumerate(parts, 1):
-            etag = self.s3.put(self.key, part, keyed(), uploadId=upload, partNumber=number).headers["etag"]
+            etag = self.s3.put(self.key, part, sse_c_headers(), uploadId=upload, partNumber=number).headers["etag"]
             document += f"<Part><ETag>{etag}</ETag><PartNumber>{number}</PartNumber></Part>"
         document += "</CompleteMultipartUpload>"
         self.ok(self.s3.post(self.key, document.encode(), uploadId=upload))
@@ -126,9 +126,9 @@ class WithoutKey(S3Test):
         self.assertIn("encrypted:", self.assert_succeeds("stat", "--version-id", "null", self.key).stdout)
 
         # It can restore a plain version over an encrypted one.
-        self.ok(self.s3.put(self.key, TEXT, keyed()))
+        self.ok(self.s3.put(self.key, TEXT, sse_c_headers()))
         self.assert_succeeds("undo", self.key)
-        self.has(self.key, b"plain")
+        self.assert_object(self.key, b"plain")
 
     def test_console(self):
         user, query = User(self.enterContext(Console(self.cluster))), "?key=" + self.key
@@ -154,10 +154,10 @@ class WithoutKey(S3Test):
         user, prefix = User(self.enterContext(Console(self.cluster))), self.bucket + "/"
 
         # Only the marker of the folder a/ is encrypted, whereas z/ has an encrypted object.
-        self.ok(self.s3.put(prefix + "a/", b"", keyed()))
+        self.ok(self.s3.put(prefix + "a/", b"", sse_c_headers()))
         self.ok(self.s3.put(prefix + "a/large", PART))
         self.ok(self.s3.put(prefix + "large", PART))
-        self.ok(self.s3.put(prefix + "z/secret.png", TEXT, keyed()))
+        self.ok(self.s3.put(prefix + "z/secret.png", TEXT, sse_c_headers()))
 
         for response in (user.get("/zip?prefix=" + prefix),
                          user.post("/zip", prefix=prefix, folder="a/", object="secret.png"),
@@ -168,7 +168,7 @@ class WithoutKey(S3Test):
         self.assertEqual((archive.namelist(), archive.testzip()), (["a/", "a/large"], None))
 
     def test_an_encrypted_marker_does_not_stop_the_download_of_its_folder(self):
-        self.ok(self.s3.put(self.bucket + "/a/b/", b"", keyed()))
+        self.ok(self.s3.put(self.bucket + "/a/b/", b"", sse_c_headers()))
         self.ok(self.s3.put(self.bucket + "/a/b/plain", TEXT))
         self.assert_succeeds("get", "-r", self.bucket + "/a", self.dir)
         self.assertEqual([path.read_bytes() for path in self.dir.rglob("plain")], [TEXT])
@@ -178,11 +178,11 @@ class OtherStores(ImportTest):
     def test_a_ticket_reads_neither_replicas_nor_fragments(self):
         """A ticket is the signature that the master adds to a redirect if there is a cluster secret."""
         secret = Secret().options
-        cluster = self.store("--client-keys", "--erasure", "2+1", *secret, volume_options=secret, volumes=3,
-                             subvolumes=1, replicas=2)
+        cluster = self.start_s3_store("--client-keys", "--erasure", "2+1", *secret, volume_options=secret, volumes=3,
+                                      subvolumes=1, replicas=2)
         for name, value in ("/small", TEXT), ("/large", coding.content(1)):
             key = self.bucket + name
-            self.ok(self.s3.put(key, value, keyed()))
+            self.ok(self.s3.put(key, value, sse_c_headers()))
             if value != TEXT:
                 coding.convert(cluster, key, "2+1")
 
@@ -193,29 +193,29 @@ class OtherStores(ImportTest):
                           self.expect(fetch("GET", location, None, {"Larder-Internal": "1"}), 400).body)
             self.assertIn(REASON, cluster.run_larder("get", key, exit_status=1).stderr_bytes)
             self.assertIn(f"{len(value)} bytes of plain", cluster.run_larder("stat", *secret, key).stdout)
-            self.assertEqual(self.ok(self.s3.get(key, keyed())).body, value)
+            self.assertEqual(self.ok(self.s3.get(key, sse_c_headers())).body, value)
 
     def test_import_does_not_copy_the_ciphertext_that_a_backup_may_read(self):
         accounts = file_with("root pw keys\nbackup pw read / /admin/ciphertext\n")
-        source = self.store("--client-keys", "--credentials", accounts, account=("root", "pw"), volumes=1)
+        source = self.start_s3_store("--client-keys", "--credentials", accounts, account=("root", "pw"), volumes=1)
         key, self.source = self.bucket + "/secret", endpoint_of(source.master, account=("backup", "pw"))
-        self.ok(self.s3.put(key, TEXT, keyed()))
+        self.ok(self.s3.put(key, TEXT, sse_c_headers()))
         self.ok(self.source.get(key))  # This user gets the ciphertext.
-        self.master_url = self.store("--client-keys", volumes=1).url
+        self.master_url = self.start_s3_store("--client-keys", volumes=1).url
         self.assertRegex(self.run_import(status=1, copied=0), key + ".*" + REASON.decode())
 
     def test_import_names_encrypted_objects_and_keeps_their_copies(self):
         self.source = endpoint_of(self.new_cluster(**with_endpoint("--client-keys", volumes=1)).master)
-        self.master_url = self.store("--client-keys", volumes=1).url
-        self.give(self.bucket)  # give() sends a PUT to the source of the import.
-        self.give(self.bucket + "/replaced", b"plain")
-        self.ok(self.s3.put(self.bucket + "/own", TEXT, keyed()))
+        self.master_url = self.start_s3_store("--client-keys", volumes=1).url
+        self.put_at_source(self.bucket)  # put_at_source() sends a PUT to the source of the import.
+        self.put_at_source(self.bucket + "/replaced", b"plain")
+        self.ok(self.s3.put(self.bucket + "/own", TEXT, sse_c_headers()))
         self.run_import("--delete", copied=1, deleted=0)
 
         encrypted = {"/replaced": TEXT, "/new": TEXT, "/empty": b""}
         for name, value in encrypted.items():
-            self.give(self.bucket + name, value, keyed())
-        self.give(self.bucket + "/plain", b"plain")
+            self.put_at_source(self.bucket + name, value, sse_c_headers())
+        self.put_at_source(self.bucket + "/plain", b"plain")
 
         # The import names each encrypted object and fails, but still copies the plain one.
         for option in "--dry-run", "--delete":
@@ -225,5 +225,5 @@ class OtherStores(ImportTest):
         self.assertRegex(output, r"copied:? +1\b")
 
         # --delete removes neither the earlier copy nor the store's own encrypted object.
-        self.has(self.bucket + "/replaced", b"plain")
-        self.ok(self.s3.get(self.bucket + "/own", keyed()))
+        self.assert_object(self.bucket + "/replaced", b"plain")
+        self.ok(self.s3.get(self.bucket + "/own", sse_c_headers()))

@@ -35,7 +35,7 @@ class ChangeTest(ConversionTest):
             for key, value in (self.object_key, b"".join(parts)), ("/plain", content(3)):
                 self.expect(store.request("REBALANCE", key), 204)
                 self.assertEqual(labels_in_record(store, key), REPLICAS if code == "off" else labels_of(code))
-                self.reads(store, key, value)
+                self.assert_reads(store, key, value)
 
 
 class ShardTest(ConversionTest):
@@ -59,7 +59,7 @@ class ShardTest(ConversionTest):
         store.run_larder("rebalance")
         for key in KEYS:
             wait_for("only these files are left", lambda key=key: labels_on_disks(store, key) == labels)
-            self.reads(store, key, content(key))
+            self.assert_reads(store, key, content(key))
 
     def test_rolling_restarts_set_change_and_forget_the_code(self):
         store = self.sharded_store()
@@ -69,7 +69,7 @@ class ShardTest(ConversionTest):
         self.restart_with(store, "--erasure", "2+1")
         self.restart_shard(store, shard, build_release(EARLIER))
         self.assertIn("shard 2", store.request("REBALANCE", KEYS[0]).headers["larder-unconverted"])
-        self.reads(store, KEYS[1], content(KEYS[1]))
+        self.assert_reads(store, KEYS[1], content(KEYS[1]))
 
         # The code is set and then changed. It stays in force when the option is omitted.
         stages = [

@@ -42,7 +42,7 @@ class Edits(CodedTest):
         self.expect(store.put("/k", content(2), If_Match=etag(value), If_None_Match=first_fragment), 201)
         wait_labels(store, "/k", REPLICAS)
         convert(store, "/k", self.code)
-        self.reads(store, "/k", content(2))
+        self.assert_reads(store, "/k", content(2))
 
         # A delete removes the fragments.
         self.soon(lambda: store.delete("/k"), 204)
@@ -63,7 +63,7 @@ class Edits(CodedTest):
         # `undo` brings the object back as replicas.
         store.run_larder("undo", key)
         wait_labels(store, key, REPLICAS)
-        self.has(key, value, HEADERS)
+        self.assert_object(key, value, HEADERS)
 
     def test_copies(self):
         store = self.coded_store()
@@ -72,7 +72,7 @@ class Edits(CodedTest):
 
         # The object is copied in full, copied as a part, copied through the native API, and moved.
         self.ok(self.s3.copy(key, copy))
-        upload = self.upload(part)
+        upload = self.begin_multipart(part)
         self.ok(self.s3.copy(key, part, {"x-amz-copy-source-range": f"bytes=7-{LARGE - 2}"},
                              uploadId=upload, partNumber=1))
         self.ok(self.s3.complete(part, upload, [value[7:-1]]))
@@ -81,9 +81,9 @@ class Edits(CodedTest):
         wait_files(store, key, [])
 
         # Every copy has the right content, and the complete copies have the headers too.
-        self.has(part, value[7:-1])
+        self.assert_object(part, value[7:-1])
         for name in copy, native, moved:
-            self.has(name, value, HEADERS)
+            self.assert_object(name, value, HEADERS)
 
     def test_a_multipart_object(self):
         store = self.coded_store()
@@ -94,7 +94,7 @@ class Edits(CodedTest):
         wait_labels(store, key, FRAGMENTS)
 
         # The object keeps its ETag and the boundaries of its parts.
-        self.has(key, b"".join(parts), {**HEADERS, "etag": joined_etag(parts)})
+        self.assert_object(key, b"".join(parts), {**HEADERS, "etag": joined_etag(parts)})
         for number, part in enumerate(parts, 1):
             self.assertEqual(md5(self.expect(self.s3.get(key, partNumber=number), 206).body), md5(part))
 
@@ -125,7 +125,7 @@ class Versions(CodedTest, HistoryTest, ShardedS3Test):
         for version in newer:
             self.expect(self.s3.delete(key, versionId=version), 204)
             del self.histories[key][version]
-        self.reads(store, key, content(2))
+        self.assert_reads(store, key, content(2))
 
         # Replacing the null version removes only that version's fragments.
         self.set_versioning("Suspended")
@@ -150,7 +150,7 @@ class Versions(CodedTest, HistoryTest, ShardedS3Test):
         self.assert_histories()
         copy = store.key_of(store.master, self.bucket + "/copy")
         self.ok(self.s3.copy(key, copy))
-        self.has(copy, content(2))
+        self.assert_object(copy, content(2))
 
 
 class Locks(CodedTest, LockTest):
@@ -163,12 +163,12 @@ class Locks(CodedTest, LockTest):
         paths = {file.path for file in files_of(store, self.object_key)}
 
         # The fragments keep the hold and the tags.
-        self.denied(self.s3.delete(self.object_key, versionId=version))
+        self.assert_denied(self.s3.delete(self.object_key, versionId=version))
         self.assertEqual(text(self.ok(self.s3.get(self.object_key, tagging="")), "TagSet/Tag/Value"), "1")
 
         # Once the hold is lifted, the version can be deleted.
         self.expect(self.s3.delete(self.object_key, tagging=""), 204)
-        self.ok(self.hold("OFF"))
-        self.has(self.object_key, content(1), {HOLD: "OFF", "x-amz-tagging-count": None})
+        self.ok(self.put_legal_hold("OFF"))
+        self.assert_object(self.object_key, content(1), {HOLD: "OFF", "x-amz-tagging-count": None})
         self.expect(self.s3.delete(self.object_key, versionId=version), 204)
         wait_for("the fragments are gone", lambda: not any(map(os.path.exists, paths)))

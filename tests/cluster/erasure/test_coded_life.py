@@ -23,7 +23,7 @@ class Life(CodedTest):
         headers["etag"] = self.ok(self.s3.put(key, value, headers)).headers["etag"]
 
         def assert_readable():
-            self.has(key, value, headers)
+            self.assert_object(key, value, headers)
             self.assertTrue(store.curl(key, "-L").body == value)
 
         # Only the large object is converted, and it takes little more than 1.5 times its size.

@@ -1,7 +1,7 @@
 """A rebuild or a restore keeps what is left of an object that cannot be read.
 
 A fragment is sealed once an extended attribute has the manifest, which lists the MD5s of the object and of
-all its fragments. unseal() removes only the manifest, and strip() removes all attributes.
+all its fragments. unseal() removes only the manifest, and remove_attributes() removes all attributes.
 
 write() stores an object as replicas, encode() converts it to fragments, and write_coded() does both. They
 return the files, which put_back() can recreate, and is_intact() checks every object in `self.values`.
@@ -13,7 +13,7 @@ import os
 
 from coded_recovery import CODED, REPLICAS, SIZE, Recovery, put_back, remove
 from coding import MANIFEST, content, files_of, labels_on_disks
-from corruption import strip
+from corruption import remove_attributes
 from locks import LATE, MODE, UNTIL
 from waiting import wait_for
 
@@ -25,7 +25,7 @@ def unseal(files):
 
 class Rebuild(Recovery):
     def test_lost_objects_keep_their_records_and_files(self):
-        store = self.begin()
+        store = self.start_store()
         older = self.write("/few")
         self.write("/bare")
         backup = self.earlier_index()
@@ -36,7 +36,7 @@ class Rebuild(Recovery):
         store.master.stop()
         remove(files_of(store, "/few")[1:])
         put_back(older)
-        strip(*[file.path for file in files_of(store, "/bare")])
+        remove_attributes(*[file.path for file in files_of(store, "/bare")])
 
         # Recovery reports both as lost, with the reasons.
         report = self.recover(backup, status=1)
@@ -50,7 +50,7 @@ class Rebuild(Recovery):
             self.expect(store.get(key), 503)
         self.assertEqual(labels_on_disks(store, "/few"), CODED[:1] + REPLICAS)
         self.assertEqual(labels_on_disks(store, "/bare"), CODED)
-        self.assertRegex(self.check(1), "few +/few.*too few intact fragments")
+        self.assertRegex(self.run_verify(1), "few +/few.*too few intact fragments")
 
         # Both objects can be recovered when the fragments return.
         put_back(fragments[1:] + bare)
@@ -58,7 +58,7 @@ class Rebuild(Recovery):
         self.is_intact()
 
     def test_fragments_that_lost_only_their_manifests_are_kept(self):
-        store = self.begin()
+        store = self.start_store()
         self.write("/all")
         self.write("/most")
         self.write_coded("/early")
@@ -78,7 +78,7 @@ class Rebuild(Recovery):
         store.run_larder("scrub", "--wait", "--patience", "1s", exit_status=1)
         for key in ["/most", "/early"] if backup else ["/most"]:
             wait_for("the seals are restored", lambda key=key: not store.record(key).get("missing"))
-            self.reads(store, key, self.values[key])
+            self.assert_reads(store, key, self.values[key])
         self.expect(store.get("/all"), 503)
         self.assertEqual(labels_on_disks(store, "/all"), CODED)
 
@@ -88,20 +88,20 @@ class Rebuild(Recovery):
         self.is_intact()
 
     def test_a_version_without_a_manifest_stays_listed_and_locked(self):
-        store = self.begin()
+        store = self.start_store()
         backup = self.earlier_index()
         stored = self.ok(self.s3.put(self.object_key, content(1, SIZE), {MODE: "COMPLIANCE", UNTIL: LATE}))
         version = stored.headers["x-amz-version-id"]
         self.encode(self.object_key)
 
         store.master.stop()
-        strip(*[file.path for file in files_of(store, self.object_key)])
+        remove_attributes(*[file.path for file in files_of(store, self.object_key)])
 
         # The version cannot be read, but it is listed with its size, and it cannot be deleted.
         self.recover(backup, status=1)
         self.assertIn(b"<Size>%d<" % SIZE, self.read_back(self.bucket, versions="").body)
         self.expect(self.s3.get(self.object_key), 503)
-        self.denied(self.s3.delete(self.object_key, versionId=version))
+        self.assert_denied(self.s3.delete(self.object_key, versionId=version))
         self.assertEqual(labels_on_disks(store, self.object_key), CODED)
 
 
@@ -111,10 +111,10 @@ class Restore(Rebuild):
 
 class BeforeTheLoss(Recovery):
     def test_verify_warns_of_fragments_without_attributes(self):
-        store = self.begin()
+        store = self.start_store()
         self.write_coded("/key")
         store.wait_idle()
-        strip(*[file.path for file in files_of(store, "/key")])
-        self.assertRegex(self.check(0), "could lose their objects$")
+        remove_attributes(*[file.path for file in files_of(store, "/key")])
+        self.assertRegex(self.run_verify(0), "could lose their objects$")
         store.run_larder("scrub", "--wait")
-        self.assertRegex(self.check(0), "all is well$")
+        self.assertRegex(self.run_verify(0), "all is well$")

@@ -1,7 +1,7 @@
 """An orchestrator that obeys /admin/ready?serving loses no coded object, and interrupts no read.
 
 install_coded(CODE, N) starts machines as Kubernetes pods, which it keeps in `self.pods`. It stores N coded
-objects /large/0, /large/1 and so on, which it keeps in `self.stored`. replace() restarts a pod with empty
+objects /large/0, /large/1 and so on, which it keeps in `self.stored`. restart_with_empty_disks() restarts a pod with empty
 disks, and has_share() says whether each of its disks has one fragment of each object.
 """
 import concurrent.futures
@@ -60,7 +60,7 @@ class CodedProbe(CodedPodsTest):
         del self.stored["/large/0"], self.stored["/large/1"]
 
         # Each machine is restarted, and later wiped, while a client reads from the next machine.
-        for step in self.restart, self.replace:
+        for step in self.restart, self.restart_with_empty_disks:
             for machine, other in (first, second), (second, third), (third, first):
                 with self.reading(other):
                     step(machine)

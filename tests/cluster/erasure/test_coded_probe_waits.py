@@ -1,7 +1,7 @@
 """/admin/ready?serving holds up an orchestrator while coded objects cannot lose a machine.
 
 install_coded(CODE, N) starts machines as Kubernetes pods, which it keeps in `self.pods`. It stores N coded
-objects /large/0, /large/1 and so on, which it keeps in `self.stored`. replace() restarts a pod with empty
+objects /large/0, /large/1 and so on, which it keeps in `self.stored`. restart_with_empty_disks() restarts a pod with empty
 disks, and has_share() says whether each of its disks has one fragment of each object. assert_held_up() checks
 that a pod fails the probe because the store could not lose another machine.
 """
@@ -23,7 +23,7 @@ class CodedProbeWaits(CodedPodsTest):
 
         # A machine comes back empty, and has no space for its fragments.
         third.more["volume"] = ["--reserve=1000T"]  # This option makes its volume server count as full.
-        self.replace(third)
+        self.restart_with_empty_disks(third)
         self.assert_held_up(third)
         self.await_probe(first, second)
         self.assert_readable(first, self.stored)

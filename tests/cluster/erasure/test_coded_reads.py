@@ -2,7 +2,7 @@
 
 The erasure code K+M replaces the replicas of an object with K data and M parity fragments, of which any K
 suffice. To gather is to read K fragments and assemble the object. put_coded() stores an object of LARGE bytes
-by default, and converts it. reads() checks an object through the native API, and has() through S3.
+by default, and converts it. assert_reads() checks an object through the native API, and assert_object() through S3.
 """
 import json
 import os
@@ -48,8 +48,8 @@ class ReadTest(CodedTest):
 
     def assert_readable_everywhere(self, store, key, value):
         """Reads the object through both APIs, the relay and the command, and then reads ranges of it."""
-        self.reads(store, key, value)
-        self.has(key, value)
+        self.assert_reads(store, key, value)
+        self.assert_object(key, value)
         self.assertEqual(md5(self.ok(store.request("GET", key, query="relay")).body), md5(value))
         self.assertEqual(md5(store.run_larder("get", key, "-").stdout_bytes), md5(value))
 
@@ -224,7 +224,7 @@ class Downloads(ReadTest):
         start_together(store.volumes)
         store.start_master()
 
-        self.enter(store.master)
+        self.use_new_bucket(store.master)
         key = self.bucket + "/k"
         value = self.put_coded(store, key, HUGE)
 
@@ -252,7 +252,7 @@ class Indexes(ReadTest, BackupTest):
         store.master.stop()
         write_index(store.path("index"), {b"!i" + key.encode(): "unusable"})
         store.start_master()
-        self.has(key, value, {**HEADERS, "last-modified": modified, "etag": etag(value)})
+        self.assert_object(key, value, {**HEADERS, "last-modified": modified, "etag": etag(value)})
 
     def test_a_record_with_both_forms(self):
         """Every location fails for its replica, but can still gather."""
@@ -267,7 +267,7 @@ class Indexes(ReadTest, BackupTest):
         text = f"L2 live 0 {record['naming']} {md5(value)} {','.join(files)} {record['manifests'][0]}"
 
         # Each API gets a new copy of the record.
-        for read in lambda: self.reads(store, key, value), lambda: self.has(key, value):
+        for read in lambda: self.assert_reads(store, key, value), lambda: self.assert_object(key, value):
             store.master.stop()
             store.client.close()
             write_index(store.path("index"), {key.encode(): text})
@@ -307,7 +307,7 @@ class Modes(ReadTest, ShardedS3Test, MastersTest):
 
     def test_a_follower(self):
         store = self.new_masters(masters=2, etcds=1, subvolumes=1, master_options=[*CODED, "--grace", "0"])
-        self.enter(store.writer())
+        self.use_new_bucket(store.writer())
         key = self.bucket + "/k"
         value = self.put_coded(store, key)
         follower, = store.followers()
@@ -316,7 +316,7 @@ class Modes(ReadTest, ShardedS3Test, MastersTest):
         self.assertEqual(md5(self.ok(store.get_at(follower, key)).body), md5(value))
 
         files_of(store, key)[0].volume.kill()
-        self.has(key, value)
+        self.assert_object(key, value)
 
     def test_a_key_of_another_shard(self):
         store = self.sharded(2, *CODED, volumes=3)
@@ -325,7 +325,7 @@ class Modes(ReadTest, ShardedS3Test, MastersTest):
         # convert() reads the record, and must follow the redirect to the other shard for that.
         store.record = lambda key: json.loads(store.request("GET", key, query="record").body)
         self.check_conversion_during_download(store, key)
-        self.reads(store, key, content(key, HUGE))
+        self.assert_reads(store, key, content(key, HUGE))
 
     def test_tls_and_a_cluster_secret(self):
         options = Authority().options() + Secret().options
@@ -333,5 +333,5 @@ class Modes(ReadTest, ShardedS3Test, MastersTest):
                                  master_options=[*CODED, "--grace", "0", *options])
         value = self.put_coded(store, "/k")
         take_down(store, files_of(store, "/k")[0].volume)
-        self.reads(store, "/k", value)
+        self.assert_reads(store, "/k", value)
         self.assertEqual(md5(self.ok(store.request("GET", "/k", query="relay")).body), md5(value))

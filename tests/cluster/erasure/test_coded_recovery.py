@@ -5,7 +5,7 @@ extended attribute has the manifest, which lists the MD5s of the object and of a
 
 write() stores an object as replicas, encode() converts it to fragments, and write_coded() does both. They
 return the files, which put_back() can recreate, and is_intact() checks every object in `self.values`.
-forget() deletes a key, and waits until its record is gone. recover() discards the index. It then restores the
+delete_and_wait() deletes a key, and waits until its record is gone. recover() discards the index. It then restores the
 backup from earlier_index(), which exists only if RESTORES is true, and otherwise rebuilds the index from the
 disks.
 """
@@ -15,7 +15,7 @@ import urllib.parse
 from coded_recovery import CODED, REPLICAS, SIZE, Recovery, put_back, remove, save
 from coding import PAUSED, content, files_of, labels_of, labels_on_disks, wait_labels
 from command_runner import FAILURE, run_command, run_larder
-from corruption import strip
+from corruption import remove_attributes
 from harness import build_release, from_release
 from healing import wait_state
 from locks import LATE, MODE, UNTIL
@@ -28,7 +28,7 @@ EARLIER = "48906a19"  # a commit from before erasure coding
 
 class Rebuild(Recovery):
     def test_mixtures_of_forms(self):
-        store = self.begin(volumes=4, subvolumes=2)
+        store = self.start_store(volumes=4, subvolumes=2)
 
         # `names` need each way of naming a file. Each of the `cases` is named after what happens to it.
         names = ["/plain", "/???", "/" + "x" * 186, "/" + "x" * 373, "/" + "long" * 200]
@@ -42,8 +42,8 @@ class Rebuild(Recovery):
         # The code changes, and clients delete, overwrite and unlink some objects.
         self.switch("3+1")
         self.encode("/two-codes")
-        self.forget("/deleted")
-        self.forget("/reused")
+        self.delete_and_wait("/deleted")
+        self.delete_and_wait("/reused")
         self.write("/reused", "again")
         self.write("/overwritten", "again")
         self.encode("/overwritten")
@@ -66,7 +66,7 @@ class Rebuild(Recovery):
         put_back(fragments["/deleted"], sealed=False)
 
         # Some fragments lose their attributes, vanish or are truncated.
-        strip(*[file.path for file in files_of(store, "/bare")[:2]])
+        remove_attributes(*[file.path for file in files_of(store, "/bare")[:2]])
         remove(files_of(store, "/one-lost")[:1])
         os.truncate(files_of(store, "/truncated")[1].path, 100)
 
@@ -86,7 +86,7 @@ class Rebuild(Recovery):
         self.assertEqual(files_of(store, "/deleted"), [])
 
     def test_versions_keep_their_metadata_and_locks(self):
-        store = self.begin()
+        store = self.start_store()
         headers = {MODE: "COMPLIANCE", UNTIL: LATE, "content-type": "text/odd", "x-amz-meta-a": "b"}
 
         def put_version(value):
@@ -114,7 +114,7 @@ class Rebuild(Recovery):
         self.recover(backup)
         self.assertEqual(observe(), before)
         for version in ids:
-            self.denied(self.s3.delete(self.object_key, versionId=version))
+            self.assert_denied(self.s3.delete(self.object_key, versionId=version))
         self.is_intact()
 
 
@@ -156,7 +156,7 @@ class Sharded(Recovery, ShardsTest):
 class EarlierRelease(Recovery):
     def test_its_command_cannot_strand_an_object(self):
         earlier = build_release(EARLIER)
-        store = self.begin()
+        store = self.start_store()
         self.write_coded("/key")
         store.run_larder("rebalance", "--all", programs=earlier)
         self.assertEqual(store.run_larder("get", "/key", programs=earlier).stdout_bytes, self.values["/key"])
@@ -173,7 +173,7 @@ class EarlierRelease(Recovery):
 
     def test_its_repair_rebuild_and_master_refuse_a_coded_store(self):
         earlier = build_release(EARLIER)
-        store = self.begin()
+        store = self.start_store()
         self.write("/key")
         backup = self.backup(store)[0]
         self.encode("/key")

@@ -14,7 +14,7 @@ from healing import wait_state
 
 class Rebuild(Recovery):
     def test_a_skipped_volume_has_a_fragment_of_a_deleted_key(self):
-        store = self.begin(volumes=4)
+        store = self.start_store(volumes=4)
         self.write("/kept")
         self.write("/deleted")
         backup = self.earlier_index()
@@ -31,10 +31,10 @@ class Rebuild(Recovery):
         self.start_volumes(store, [skipped])
         store.wait_idle()
         self.assertEqual(files_of(store, "/deleted"), [])
-        self.reads(store, "/kept", self.values["/kept"])
+        self.assert_reads(store, "/kept", self.values["/kept"])
 
     def test_skipped_volumes_bring_the_lacking_fragments_back(self):
-        store = self.begin()
+        store = self.start_store()
         self.write("/key")
         backup = self.earlier_index()
         self.encode("/key")

@@ -88,8 +88,8 @@ class Status(StatusTest):
         self.assert_mentions(finished.stdout, warning, summary, "of large objects fit after conversion")
         self.assertEqual(metrics(store)["larder_conversion_awaiting_bytes"], str(LARGE))
         with Console(store) as console:
-            console.shows(summary)
-            console.shows(warning)
+            console.wait_for_text(summary)
+            console.wait_for_text(warning)
 
         # With one volume down, the coded object has no fragment to spare.
         store.volumes[0].kill()
@@ -149,7 +149,7 @@ class Status(StatusTest):
         self.assertIn("2+1 needs 3 volumes, and only 2 remain", finished.stdout)
         self.assertIn("the store has erasure-coded objects, but",
                       str(store.admin("/admin/status")["problems"]))
-        self.reads(store, "/coded", value)
+        self.assert_reads(store, "/coded", value)
 
     def test_shards_are_summed(self):
         store = self.new_store(shards=2, subvolumes=1, master_options=["--erasure=2+1", "--grace=0", *PAUSED])
@@ -223,7 +223,7 @@ class Departures(StatusTest):
         store.run_larder("drain", "--wait", name)
         wait_labels(store, "/coded", labels_of("2+1"))
         self.assertEqual(list(store.files(store.volumes[0])), [])
-        self.reads(store, "/coded", value)
+        self.assert_reads(store, "/coded", value)
 
     def test_a_drain_needs_enough_zones(self):
         store = self.zoned_store("2+1", "aabbc")
@@ -243,7 +243,7 @@ class Departures(StatusTest):
         refusal = store.run_larder("remove-volume", "--lost", running.address, exit_status=1)
         self.assertIn("too few of its fragments", refusal.stderr)
         self.expect(fetch("POST", store.url + "/admin/remove-volume?lost", running.address.encode()), 409)
-        self.reads(store, "/coded", value)
+        self.assert_reads(store, "/coded", value)
 
         # Once it is down too, the command accepts the loss.
         running.kill()
@@ -272,7 +272,7 @@ class Departures(StatusTest):
 
         # The object is still readable, but too few volumes are left to repair it.
         leaving.volume.kill()
-        self.reads(store, "/coded", value)
+        self.assert_reads(store, "/coded", value)
         store.run_larder("repair", "--wait", "--patience", "1s", exit_status=1)
 
 

@@ -14,9 +14,9 @@ from waiting import wait_for
 
 
 class Takeover(FailoverTest):
-    def found(self, first, *options):
+    def found_store(self, first, *options):
         """Founds the cluster with the code 2+1."""
-        return super().found(first, "--erasure", "2+1", *options)
+        return super().found_store(first, "--erasure", "2+1", *options)
 
     @real_timeouts
     def test_an_object_is_lost_until_an_old_disk_is_copied(self):

@@ -20,11 +20,11 @@ class SecureStore(ConversionTest):
         # Each fragment in turn is lost and repaired.
         for lost in range(3):
             os.unlink(files_of(store, key)[lost].path)
-            self.reads(store, key, value)
+            self.assert_reads(store, key, value)
             store.request("REBALANCE", key)  # This repairs the object.
             wait_labels(store, key, labels_of(self.code))
 
         # Turning the code off decodes the object.
         self.restart_with(store, "--erasure", "off", "--erasure-pause", "100ms")
         wait_labels(store, key, ["replica"] * 3)
-        self.reads(store, key, value)
+        self.assert_reads(store, key, value)

@@ -36,7 +36,7 @@ class EarlierMasters(CodedTest):
         self.assertIn("format version 3", refusal.stderr)
 
         store.start_master()
-        self.reads(store, "/large", value)
+        self.assert_reads(store, "/large", value)
 
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     def test_conversion_waits_for_a_master_that_is_down(self):
@@ -64,7 +64,7 @@ class EarlierMasters(CodedTest):
         old.argv = from_release(BIN, old.argv)
         old.start()
         convert(store, "/large", "2+1")
-        self.reads(store, "/large", content(1))
+        self.assert_reads(store, "/large", content(1))
 
 
 if __name__ == "__main__":

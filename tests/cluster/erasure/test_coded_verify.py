@@ -22,7 +22,7 @@ from old_disks import RSYNC_STEPS
 
 class Verify(Recovery):
     def test_faults_are_named_and_repaired(self):
-        store = self.begin()
+        store = self.start_store()
         self.write_coded("/missing", "/flipped", "/unsealed")
         older = self.write_coded("/extra")
         self.write("/extra", "again")
@@ -35,18 +35,18 @@ class Verify(Recovery):
         flip_in_file(files_of(store, "/flipped")[2].path, 7)
 
         # Each fault is reported with its fragment.
-        findings = json.loads(self.check(1, "--deep", "--json"))["findings"]
+        findings = json.loads(self.run_verify(1, "--deep", "--json"))["findings"]
         found = sorted((finding["key"], finding["problem"], finding["label"]) for finding in findings)
         self.assertEqual(found, [("/extra", "extra", CODED[0]), ("/flipped", "md5", CODED[2]),
                                  ("/missing", "missing", CODED[0]), ("/unsealed", "missing", CODED[1])])
 
         # No file has to come from elsewhere, and --repair fixes all faults.
-        self.assertEqual(self.check(0, "--missing-files"), "")
-        self.check(0, "--deep", "--repair")
+        self.assertEqual(self.run_verify(0, "--missing-files"), "")
+        self.run_verify(0, "--deep", "--repair")
         self.is_intact()
 
     def test_conversions_are_no_faults(self):
-        self.begin()
+        self.start_store()
         for n in range(40):
             self.write("/key%d" % n)
 
@@ -54,12 +54,12 @@ class Verify(Recovery):
         with concurrent.futures.ThreadPoolExecutor(1) as pool:
             converting = pool.submit(self.encode, *self.values)
             while not converting.done():
-                self.check(0, "--deep")
+                self.run_verify(0, "--deep")
             converting.result()
         self.is_intact()
 
     def test_stale_volumes_have_the_lacking_files(self):
-        store = self.begin()
+        store = self.start_store()
         replicas = self.write("/replica???")
         self.encode("/replica???")
         self.write_coded("/one-left", "/" + "long" * 100, "/none-left", "/deleted", "/hopeless")
@@ -79,11 +79,11 @@ class Verify(Recovery):
             for path in store.files(volume):
                 os.unlink(os.path.join(volume.dir, path))
         store.start_master()
-        self.forget("/deleted")
+        self.delete_and_wait("/deleted")
 
         # `verify` lists the files that the unreadable objects lack. Each could use a replica or any of
         # three fragments. Four objects still have one of those four files, and /none-left has none.
-        missing = self.check(1, "--missing-files").split()
+        missing = self.run_verify(1, "--missing-files").split()
         self.assertEqual(len(missing), 4 * 3 + 4)
         self.assertFalse(set(missing) & set(store.files(survivor)))
 
@@ -92,5 +92,5 @@ class Verify(Recovery):
                        findings=True)
         self.assertEqual(files_of(store, "/deleted"), [])
         self.assertEqual(len(files_of(store, "/hopeless")), 1)
-        self.forget("/hopeless")
+        self.delete_and_wait("/hopeless")
         self.is_intact()

@@ -16,7 +16,7 @@ from command_runner import ANY
 from converting import ENCODE, PROVE, ConversionTest
 from harness import SLOW
 from healing import wait_state
-from s3 import damage
+from s3 import corrupt_start
 from timing import no_stalls, real_timeouts
 from waiting import wait_for
 from watching import Watch
@@ -32,11 +32,11 @@ class JobTest(ConversionTest):
         self.addCleanup(watch.close)
 
         # Of a part, an object of 1 MiB and a slightly larger object, only the last is converted.
-        self.upload(self.object_key, [content("part")])
+        self.begin_multipart(self.object_key, [content("part")])
         self.expect(store.put("/at-the-limit", content(1, 1 << 20)), 201)
         self.expect(store.put("/large", content(2, (1 << 20) + 1)), 201)
         wait_labels(store, "/large", labels_of("2+1"))
-        self.reads(store, "/large", content(2, (1 << 20) + 1))
+        self.assert_reads(store, "/large", content(2, (1 << 20) + 1))
         self.assertNotIn("to convert", store.run_larder("rebalance").stdout)
         self.assertEqual(sum("of2+1" in path for volume in store.volumes for path in store.files(volume)), 3)
 
@@ -112,10 +112,10 @@ class RebalanceTest(ConversionTest):
 
         # One replica is missing, and another is corrupt.
         os.unlink(paths[first])
-        damage(paths[second])
+        corrupt_start(paths[second])
         convert(store, "/key", "2+1")
         wait_labels(store, "/key", labels_of("2+1"))
-        self.reads(store, "/key", content(1))
+        self.assert_reads(store, "/key", content(1))
 
     def test_a_multipart_object_keeps_its_etag_and_parts(self):
         store = self.coded_store()
@@ -124,7 +124,7 @@ class RebalanceTest(ConversionTest):
         etag = self.ok(self.s3.head(self.object_key)).headers["etag"]
         self.assertIn("1 to convert", store.run_larder("rebalance").stdout)
         self.assertEqual(labels_in_record(store, self.object_key), labels_of("2+1"))
-        self.has(self.object_key, b"".join(parts), {"etag": etag})
+        self.assert_object(self.object_key, b"".join(parts), {"etag": etag})
         self.assertTrue(self.expect(self.s3.get(self.object_key, partNumber=2), 206).body == parts[1])
 
     def test_the_option_is_forgotten_changed_and_turned_off(self):
@@ -155,12 +155,12 @@ class RebalanceTest(ConversionTest):
         wait_labels(store, "/key", labels_of("2+2"))
         wait_labels(store, "/unlinked", REPLICAS)
         self.expect(store.get("/unlinked"), 404)
-        self.reads(store, "/key", value)
+        self.assert_reads(store, "/key", value)
 
         # With "off", the background job decodes everything.
         self.restart_with(store, "--erasure", "OFF", *SOON)
         for key in "/key", "/new":
             wait_labels(store, key, REPLICAS)
-        self.reads(store, "/key", value)
+        self.assert_reads(store, "/key", value)
         self.assertEqual(headers(), before)
         self.verify(store)

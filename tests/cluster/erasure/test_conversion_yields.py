@@ -40,7 +40,7 @@ class YieldTest(ConversionTest):
         for n in range(4):
             self.expect(store.get("/DELETE/%d" % n), 404)
             self.assertEqual(labels_on_disks(store, "/DELETE/%d" % n), [])
-            self.reads(store, "/PUT/%d" % n, b"new")
+            self.assert_reads(store, "/PUT/%d" % n, b"new")
             self.assertEqual(labels_on_disks(store, "/PUT/%d" % n), REPLICAS)
 
     def test_the_job_yields_a_noncurrent_version_and_stops_with_the_master(self):
@@ -95,7 +95,7 @@ class YieldTest(ConversionTest):
         wait_for("the late pulls fail",
                  lambda: sum(volume.log_text().count("?gather=") for volume in store.volumes) >= 2)
         self.assertEqual(labels_on_disks(store, "/deleted"), [])
-        self.reads(store, "/reused", b"new")
+        self.assert_reads(store, "/reused", b"new")
         self.verify(store)
 
     def test_a_shard_move_does_not_wait_and_the_new_shard_adopts_the_code(self):
@@ -108,7 +108,7 @@ class YieldTest(ConversionTest):
         self.assertIn(key, store.own_keys(shard))
         self.release_all()
         wait_for("the shard converts the key", lambda: labels_on_disks(store, key) == labels_of("2+1"))
-        self.reads(store, key, content(key))
+        self.assert_reads(store, key, content(key))
 
 
 class ProofTest(ConversionTest):
@@ -133,5 +133,5 @@ class ProofTest(ConversionTest):
             # The next attempt succeeds and clears the report.
             trap.release()
             convert(store, key, "2+1")
-            self.reads(store, key, content(key))
+            self.assert_reads(store, key, content(key))
             self.assertNotIn(key, store.run_larder("status", exit_status=ANY).stdout)

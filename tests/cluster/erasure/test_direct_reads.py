@@ -67,12 +67,12 @@ class DirectReads(CodedTest):
         before = self.gather_count()
         end = len(self.value) - 1
         width = end // 2 + 1
-        self.has(self.name, self.value)
+        self.assert_object(self.name, self.value)
         for first, last in (0, 0), (1, width - 1), (width - 1, width), (width, end), (end, end):
             self.assert_range(first, last)
         copy = self.bucket + "/copy"
         self.ok(self.s3.put(copy, b"", {"x-amz-copy-source": self.name}))
-        self.has(copy, self.value)
+        self.assert_object(copy, self.value)
         return self.gather_count() - before
 
     def test_fragments_without_block_checksums(self):
@@ -146,7 +146,7 @@ class DirectReads(CodedTest):
 
         def is_direct():
             before = self.gather_count()
-            self.has(self.name, self.value)
+            self.assert_object(self.name, self.value)
             self.assert_range(7, LARGE // 2 + 7)
             return self.gather_count() == before
         wait_for("the master decodes", is_direct, every=0.1)
@@ -177,7 +177,7 @@ class DirectReads(CodedTest):
         harm(file.path)
 
         def is_repaired():
-            self.has(self.name, self.value)
+            self.assert_object(self.name, self.value)
             try:
                 with open(file.path, "rb") as found:
                     return found.read() == expected

@@ -91,7 +91,7 @@ class ThreeMachines(FailoverTest):
     def test_an_earlier_release_does_not_lose_the_code(self):
         first, second = self.new_hosts(2)
         second.program = build_release("48906a19") + "/larder"
-        self.found(first, "--erasure", "2+1")
+        self.found_store(first, "--erasure", "2+1")
         self.join(second, first)  # It enters itself into the roster, and drops the unknown option.
         wait_for("the roster has both machines",
                  lambda: len(roster(first)["machines"]) == 2, every=0.1, ignoring=OSError)

@@ -1,7 +1,7 @@
 """Fragments get their attributes from the index, also after they have lost them.
 
 A fragment is sealed once an extended attribute has the manifest, which lists the MD5s of the object and of
-all its fragments. strip() removes all extended attributes of a file. put_coded() stores an object, and
+all its fragments. remove_attributes() removes all extended attributes of a file. put_coded() stores an object, and
 converts it to the three fragments of the code 2+1.
 """
 import os
@@ -11,7 +11,7 @@ from pathlib import Path
 
 from coding import MANIFEST, CodedTest, content, convert, files_of, labels_of, labels_on_disks, wait_labels
 from command_runner import run_command
-from corruption import attributes, flip_in_file, forget_checksums, start, strip, url_of
+from corruption import attributes, flip_in_file, forget_checksums, start, remove_attributes, url_of
 from harness import fetch, md5
 from no_attributes import deny_attributes
 from waiting import wait_for
@@ -52,7 +52,7 @@ class LostAttributes(CodedTest):
 
         # The objects are readable at once, with their headers.
         for key, value in values.items():
-            self.reads(store, key, value)
+            self.assert_reads(store, key, value)
             self.assertEqual(store.get(key).headers["cache-control"], "no-cache")
 
         # The scrub restores the attributes.
@@ -68,10 +68,10 @@ class LostAttributes(CodedTest):
                 # The first fragment loses its attributes and its checksums, and is then corrupted.
                 path = files_of(store, key)[0].path
                 intact = md5(Path(path).read_bytes())
-                strip(path)
+                remove_attributes(path)
                 forget_checksums(store)
                 spoil(path, 1000)
-                self.reads(store, key, value)
+                self.assert_reads(store, key, value)
                 wait_for("the fragment is repaired", lambda path=path: is_sealed(path), every=0.1)
                 store.settle()
                 self.assertEqual(md5(Path(path).read_bytes()), intact)
@@ -87,7 +87,7 @@ class LostAttributes(CodedTest):
 
         # All fragments are corrupt, but nothing shows that. A replica returns as an unlisted file.
         for file in files_of(store, "/key"):
-            strip(file.path)
+            remove_attributes(file.path)
             flip_in_file(file.path, 1000)
         shutil.copy2(store.path("saved"), replica)
 
@@ -97,13 +97,13 @@ class LostAttributes(CodedTest):
             self.assertIn("replica", labels_on_disks(store, "/key"))
             return "replica" in store.record("/key").get("labels", ["replica"])
         wait_for("the replica is taken back", is_taken_back, every=0.2)
-        self.reads(store, "/key", value)
+        self.assert_reads(store, "/key", value)
 
     def test_a_head_has_a_fragment_verified_and_sealed(self):
         store = self.coded_store()
         self.put_coded(store, "/key", 3000001)
         path = files_of(store, "/key")[0].path
-        strip(path)
+        remove_attributes(path)
 
         def unverified():
             """Returns what the volume server says that it has not verified."""
@@ -122,7 +122,7 @@ class LostAttributes(CodedTest):
             volume.start()
         store.settle()
         for key, value in values.items():
-            self.reads(store, key, value)
+            self.assert_reads(store, key, value)
 
         self.expect(store.put("/new", content(1)), 201)
         self.assertIn("no extended attributes", store.run_larder("rebalance", exit_status=1).stderr)
@@ -156,7 +156,7 @@ class LargeAttributes(CodedTest):
         os.unlink(files_of(store, key)[0].path)
         store.request("REBALANCE", key)
         wait_labels(store, key, labels_of(self.code))
-        self.reads(store, key, value)
+        self.assert_reads(store, key, value)
         for file in files_of(store, key):
             found = self.expect(fetch("HEAD", url_of(store, file.path)), 200).headers
             self.assertEqual({name: found.get(name) for name in headers}, headers)

@@ -59,7 +59,7 @@ class FragmentTest(VolumeTest):
 
     def pull(self, path, source, headers):
         """Tells the volume server to download `source`, which is an MD5 or "-" and a URL, to `path`."""
-        return self.ask("PUT", path, self.pull_headers(source, headers))
+        return self.request_as_master("PUT", path, self.pull_headers(source, headers))
 
     def cut(self, number, headers=CONVERTING):
         """Creates data fragment 1 or 2 from a range of the replica."""
@@ -80,23 +80,23 @@ class FragmentTest(VolumeTest):
 
     def store_all(self):
         """Creates all three fragments, without seals."""
-        self.soon(lambda: self.ask("GET", "/admin/members"), 200)
+        self.soon(lambda: self.request_as_master("GET", "/admin/members"), 200)
         responses = self.cut(1), self.cut(2), self.compute_from((1, 2), 3, CONVERTING)
         self.assertEqual([self.expect(response, 201).headers["content-md5"] for response in responses],
                          [md5(piece) for piece in PIECES.values()])
 
     def seal(self, number, manifest=SEAL, headers=None):
-        return self.ask("POST", self.fragment(number), {"Larder-Manifest": manifest, **(headers or {})})
+        return self.request_as_master("POST", self.fragment(number), {"Larder-Manifest": manifest, **(headers or {})})
 
     def listing_entry(self, path):
         """Returns a file's entry in the listing of its directory."""
         folder, name = os.path.split(path)
-        listing = json.loads(self.expect(self.ask("GET", folder + "/?meta&fragments"), 200).body)
+        listing = json.loads(self.expect(self.request_as_master("GET", folder + "/?meta&fragments"), 200).body)
         return next(entry for entry in listing if entry["name"] == name)
 
     def assert_seal(self, number, manifest):
         for method in ("HEAD", "GET", "HEAD"):
-            headers = self.expect(self.ask(method, self.fragment(number)), 200).headers
+            headers = self.expect(self.request_as_master(method, self.fragment(number)), 200).headers
             self.assertEqual((headers.get("larder-manifest"), headers["content-md5"]),
                              (manifest, md5(PIECES[number])))
         self.assertEqual(self.listing_entry(self.fragment(number)).get("manifest"), manifest)
@@ -130,7 +130,7 @@ class Files(FragmentTest):
         # A missing fragment, a malformed manifest and a replica are refused.
         self.expect(self.seal(2), 404)
         self.expect(self.seal(1, SEAL[:-1]), 400)
-        self.expect(self.ask("POST", self.name, RESTORING), 400)
+        self.expect(self.request_as_master("POST", self.name, RESTORING), 400)
 
         # A wrong MD5, size or code is refused, and is ignored if it reaches the disk in another way.
         for wrong in (SEAL.replace(md5(PIECES[1]), md5(b"")), SEAL.replace(str(len(OBJECT)), "99"),
@@ -155,14 +155,14 @@ class Files(FragmentTest):
             self.expect(self.cut(1, {**CONVERTING, **other}), 409)
 
         # Neither is the same pull, once the fragment has been unlinked.
-        self.expect(self.ask("UNLINK", self.fragment(1)), 204)
+        self.expect(self.request_as_master("UNLINK", self.fragment(1)), 204)
         self.expect(self.cut(1), 409)
         self.assert_seal(1, SEAL)
         self.assertEqual(temporary_files([self.volume]), [])
 
     def test_a_repair_is_checked_sealed_and_marked(self):
         self.store_all()
-        self.expect(self.ask("PUT", self.fragment(2), body=b"bad"), 204)
+        self.expect(self.request_as_master("PUT", self.fragment(2), body=b"bad"), 204)
 
         # A repair whose result differs from the manifest is refused with 422, and replaces nothing.
         wrong = {"Larder-Manifest": SEAL.replace(md5(PIECES[2]), md5(b""))}
@@ -209,7 +209,7 @@ class Files(FragmentTest):
         with ThreadPoolExecutor() as pool:
             late = pool.submit(self.pull, path, source, CONVERTING)
             self.wait_pulling(True)
-            self.expect(self.ask("PUT", path, body=b"newer"), 201)
+            self.expect(self.request_as_master("PUT", path, body=b"newer"), 201)
             relay.release()
             self.expect(late.result(), 409)
         self.expect_content(path, b"newer")
@@ -226,7 +226,7 @@ class Files(FragmentTest):
         self.assertFalse(self.on_disk(1).exists())
 
     def test_an_unreachable_source_differs_from_a_missing_one(self):
-        self.expect(self.ask("DELETE", self.name), 204)
+        self.expect(self.request_as_master("DELETE", self.name), 204)
         self.assertIsNone(self.expect(self.cut(1), 502).headers.get("larder-unreachable"))
 
         closed = "127.0.0.1:%d" % free_port()
@@ -238,7 +238,7 @@ class Files(FragmentTest):
             return self.pull(self.fragment(2), f"- {plan}&fragment=2", RESTORING)
 
         self.store_all()
-        self.expect(self.ask("DELETE", self.fragment(2)), 204)
+        self.expect(self.request_as_master("DELETE", self.fragment(2)), 204)
 
         # The server does not connect to a source that its member list lacks so far, and responds with 504.
         # A missing or corrupt source results in 502.
@@ -261,7 +261,7 @@ class Files(FragmentTest):
     def test_a_tombstone_belongs_to_the_key(self):
         """A tombstone records the deletion of a generation. It has the replica's path, without a label."""
         self.store_all()
-        self.expect(self.ask("DELETE", self.fragment(1), {"Larder-Tombstone": "7"}), 204)
+        self.expect(self.request_as_master("DELETE", self.fragment(1), {"Larder-Tombstone": "7"}), 204)
         self.assertEqual([self.on_disk(number).exists() for number in PIECES], [False, True, True])
         self.assertEqual(self.cluster.admin("/admin/tombstones?place=/sv00", self.volume)["tombstones"],
                          [{"path": self.name[1:], "generation": 7}])
@@ -294,26 +294,26 @@ class Disks(FragmentTest):
         return [Path(self.volume.dir, disk, ".larder/id").read_text().split()[1:] for disk in ("", "sv00")]
 
     def test_the_mark_is_permanent(self):
-        self.expect(self.ask("PUT", "/sv00" + self.name, body=b"replica"), 201)
-        self.expect(self.ask("GET", "/"), 200)
+        self.expect(self.request_as_master("PUT", "/sv00" + self.name, body=b"replica"), 201)
+        self.expect(self.request_as_master("GET", "/"), 200)
         self.assertEqual(self.marks(), [[], []])
 
         # The mark outlasts the last fragment and a restart.
         self.expect(self.cut(1), 201)
-        self.expect(self.ask("DELETE", self.fragment(1)), 204)
+        self.expect(self.request_as_master("DELETE", self.fragment(1)), 204)
         self.volume.stop()
         self.volume.start()
         self.assertEqual(self.marks(), [["fragments"]] * 2)
 
         # Only a client that knows about fragments may list the files now.
         for listing in ("/?", "/sv00/?meta&"):
-            self.assertIn(b"1.3.0", self.expect(self.ask("GET", listing), 412).body)
-            self.expect(self.ask("GET", listing + "fragments"), 200)
+            self.assertIn(b"1.3.0", self.expect(self.request_as_master("GET", listing), 412).body)
+            self.expect(self.request_as_master("GET", listing + "fragments"), 200)
 
     def test_a_fragment_that_was_copied_in_marks_the_volume(self):
         self.on_disk(1).parent.mkdir(parents=True)
         self.on_disk(1).write_bytes(PIECES[1])
-        self.expect(self.ask("GET", "/sv00%s?meta&below" % self.name[:4]), 412)
+        self.expect(self.request_as_master("GET", "/sv00%s?meta&below" % self.name[:4]), 412)
         self.assertEqual(self.marks(), [["fragments"]] * 2)
 
     def test_no_fragment_is_stored_without_the_mark(self):

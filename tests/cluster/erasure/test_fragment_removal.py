@@ -71,7 +71,7 @@ class FragmentRemoval(CodedTest, ToolTest):
         self.scrub(store)
         for key, value in values.items():
             wait_labels(store, key, FRAGMENTS)
-            self.reads(store, key, value)
+            self.assert_reads(store, key, value)
         self.verify(store)
 
     def test_an_index_without_the_md5_gets_that_back_too(self):
@@ -87,7 +87,7 @@ class FragmentRemoval(CodedTest, ToolTest):
         self.put_index_back(store)
         self.scrub(store)
         wait_labels(store, key, FRAGMENTS)
-        self.reads(store, key, value)
+        self.assert_reads(store, key, value)
 
         self.assertEqual(store.record(key)["md5"], md5(value))
         headers = self.ok(self.s3.get(key)).headers
@@ -120,7 +120,7 @@ class FragmentRemoval(CodedTest, ToolTest):
         # The saved files are copied into one volume. Only those of /lost are taken back.
         shutil.copytree(store.path("saved"), lost[5].volume.dir, dirs_exist_ok=True)
         self.scrub(store)
-        self.reads(store, "/lost", value)
+        self.assert_reads(store, "/lost", value)
         wait_for("each fragment is back on its volume", lambda: files_of(store, "/lost") == lost)
         self.expect(store.get("/deleted"), 404)
         self.expect(store.get("/replaced"), 503)
@@ -144,7 +144,7 @@ class FragmentRemoval(CodedTest, ToolTest):
         self.scrub(store)
         for key, (_, labels) in cases.items():
             wait_labels(store, key, labels)
-            self.reads(store, key, content(key))
+            self.assert_reads(store, key, content(key))
         self.verify(store)
 
     def test_deleted_and_replaced_objects_leave_no_file(self):

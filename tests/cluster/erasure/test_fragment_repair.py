@@ -39,7 +39,7 @@ class FragmentRepair(CodedTest, ToolTest):
 
     def assert_readable(self, store):
         for key, value in self.values.items():
-            self.reads(store, key, value)
+            self.assert_reads(store, key, value)
 
     def assert_heals(self, store):
         """Waits until every fragment is as fill() has stored it, each on a volume of its own."""

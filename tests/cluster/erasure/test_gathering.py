@@ -25,7 +25,7 @@ import http11
 from access import Secret
 from certificates import Authority
 from coding import CodedTest, content, files_of, labels_of, wait_labels
-from corruption import flip_in_file, strip
+from corruption import flip_in_file, remove_attributes
 from harness import SLOW, ClusterTest, fetch, file_path, md5, start_together
 from replicas import metric
 from timing import has_speed_limit, speed_limit
@@ -317,7 +317,7 @@ class Faults(GatherTest):
         # The first fragment belongs to another object, and the second is corrupt without attributes.
         self.put(self.volume_with(1), self.name(1), bytes(MIB // 2))
         flip_in_file(self.file(2), 7)
-        strip(self.file(2))
+        remove_attributes(self.file(2))
         self.reads(self.gather_target())
         self.assertRegex(self.expect(self.ask_gatherer(self.gather_target(without=[4])), 503).body.decode(),
                          "fewer than 2 fragments.*fragment 1 at .*missing")
@@ -624,7 +624,7 @@ class WithMaster(CodedTest):
         store = self.coded_store()
         value = self.put_coded(store, "/object")
         os.unlink(files_of(store, "/object")[0].path)
-        self.reads(store, "/object", value)
+        self.assert_reads(store, "/object", value)
         wait_labels(store, "/object", labels_of("2+1"))
 
     def test_a_server_that_cannot_gather_redirects_the_client_back(self):

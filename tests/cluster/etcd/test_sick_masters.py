@@ -42,7 +42,7 @@ class SoleMasterTest(ClusterTest):
 
             cluster.master.stop()
             disk = SlowIndex(cluster.path("slow"))
-            disk.govern(cluster.master)
+            disk.apply_to(cluster.master)
             cluster.start_master()
             cluster.settle()
 

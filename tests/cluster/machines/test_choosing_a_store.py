@@ -1,7 +1,7 @@
 """An empty machine joins the right store, although --machines lists one that runs a second store.
 
 The machines run like the pods of the Helm chart. `self.pods` has those that launch() lists in --machines.
-install() sets that list and starts a store, and replace() restarts a machine with empty disks.
+install() sets that list and starts a store, and restart_with_empty_disks() restarts a machine with empty disks.
 
 `self.stored` has the objects that the store must have. assert_serves() writes one more object through a
 machine, and reads them all back. The roster is the store's list of its machines. A machine's members.json,
@@ -44,7 +44,7 @@ class SecondStore(OrchestratedTest):
 
     def test_a_wiped_machine_and_a_new_one(self):
         first, second, third, new = self.install_beside_a_second_store(spares=1)
-        self.replace(third)
+        self.restart_with_empty_disks(third)
         self.assert_joins(third)
         self.await_cluster(first, second, third)
 
@@ -69,7 +69,7 @@ class SecondStore(OrchestratedTest):
         first.stop()
 
         # Of the two other listed machines, one is down and the other runs the second store.
-        self.replace(third)
+        self.restart_with_empty_disks(third)
         self.assert_waits(third)
         self.assertIn(f"may belong to a store on {first.host}:3000. Start", third.output())
 

@@ -6,9 +6,9 @@ when it abandons its own state for the survivor's. If its volume has writes that
 volume is set aside, that is, renamed to volume.old-TIME.
 
 change_store() adds, replaces and deletes objects, and write_apart() makes conflicting changes on the other
-side. assert_unchanged() checks that a machine serves only the changes of change_store(). found() creates a
+side. assert_unchanged() checks that a machine serves only the changes of change_store(). found_store() creates a
 store on a machine's disk "a", and join() adds a machine. snapshot() stops a machine and copies its disk, and
-found() also restarts it. holds() returns the keys of which a disk has a replica.
+found_store() also restarts it. holds() returns the keys of which a disk has a replica.
 """
 import os
 import time
@@ -72,10 +72,10 @@ class CutOff(SnapshotTest):
     @unittest.skipUnless(os.environ.get("SOAK"), "runs in `make soak`")
     def test_a_machine_that_was_given_up_knows_nobody(self):
         first, second, third = machines = self.new_hosts(3)
-        self.found(first)
+        self.found_store(first)
         self.stored = self.fill(first, objects(5))
         self.snapshot(first, "alone")
-        self.found(first)
+        self.found_store(first)
         for machine in (second, third):
             self.join(machine, first)
         self.await_cluster(*machines)

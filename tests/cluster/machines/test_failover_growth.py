@@ -1,6 +1,6 @@
 """A store of `larder server` forms a cluster when it has three machines, and dissolves it again.
 
-found() creates a store on a machine's disk "a", and join() adds a machine. Machine N is storeN at 10.9.0.N,
+found_store() creates a store on a machine's disk "a", and join() adds a machine. Machine N is storeN at 10.9.0.N,
 with its master on port 3000 and its first volume on 3001. parts() names the programs that a machine runs,
 with each volume server under the name of its disk. The roster is the store's list of its machines. A machine
 has a seat if it runs one of the three members of etcd. await_sole() waits until its first argument has the
@@ -34,7 +34,7 @@ class Growth(FailoverTest):
         # A single machine never calls etcd. A variable for etcd must not disturb the cluster later.
         self.give_etcd(first, f'echo "$1" >>{first.root}/calls; exec {ETCD} "$@"')
         first.env.append("ETCD_NAME=from-the-environment")
-        self.found(first, "--no-overwrite")
+        self.found_store(first, "--no-overwrite")
         self.stored = self.fill(first, objects(5))
         self.assertFalse((first.root / "calls").exists())
 
@@ -119,7 +119,7 @@ class Growth(FailoverTest):
 
     def test_a_crash_at_any_step_of_forming(self):
         first, second, third = machines = self.new_hosts(3)
-        self.found(first)
+        self.found_store(first)
         self.stored = self.fill(first, objects(5))
         self.join(second, first)
         for machine in machines:
@@ -187,7 +187,7 @@ class WithoutEtcd(FailoverTest):
     def test_etcd_is_installed_later(self):
         first, second, third = machines = self.new_hosts(3)
         self.give_etcd(third, None)
-        self.found(first)
+        self.found_store(first)
         self.stored = self.fill(first, objects(2))
         self.join(second, first)
         self.join(third, first)
@@ -218,7 +218,7 @@ class WithoutEtcd(FailoverTest):
                                   "add chain inet t c { type filter hook input priority 0; };"
                                   "add rule inet t c tcp dport 2998-2999 drop")
 
-        self.found(first)
+        self.found_store(first)
         self.stored = self.fill(first, objects(2))
         self.join(second, first)
         with racing():  # The store must serve while it tries to form a cluster.

@@ -51,7 +51,7 @@ class MissingDisk(FailoverTest):
     @real_timeouts
     def test_mounting_and_replacing_the_first_disk(self):
         first, second, third = machines = self.new_hosts(3)
-        self.found(first, "b")
+        self.found_store(first, "b")
         self.stored = {}
         self.join(second, first, "b")
         self.join(third, first)

@@ -23,7 +23,7 @@ class OneMachine(FailoverTest):
     def test_the_first_machine_is_replaced(self):
         """The replacement gets a token from before the cluster, which names only the lost master."""
         first, second, third = machines = self.new_hosts(3)
-        self.found(first)
+        self.found_store(first)
         self.join(second, first)
         old_token = (second.home / "security/token").read_bytes()
         self.stored = {}

@@ -5,7 +5,7 @@ store lacks, the volume is set aside, that is, renamed to volume.old-TIME. The s
 "restored" while the master distrusts it. The roster is the store's list of its machines. A roster outranks
 any roster with a lower number `log`. A machine has a seat if it runs one of the three members of etcd.
 
-snapshot() stops a machine and copies its disk, and restore() puts that copy back. found() starts a machine
+snapshot() stops a machine and copies its disk, and restore() puts that copy back. found_store() starts a machine
 without a token, which creates a store only if its disk has none. change_store() adds /later/*, replaces
 /photos/1 and deletes /photos/0. write_apart() makes conflicting changes, and assert_unchanged() checks that a
 machine serves only those of change_store(). add_key() creates the access key "leaked", and assert_revoked()
@@ -39,11 +39,11 @@ class Snapshots(SnapshotTest):
         """Creates a store, and takes the snapshots "new", from before its first start, and "alone"."""
         first.run("a", "--listen", "0.0.0.0", "--setup-only")
         self.snapshot(first, "new")
-        self.found(first)
+        self.found_store(first)
         self.stored = self.fill(first, objects(5))
         self.add_key(first)
         self.snapshot(first, "alone")
-        self.found(first)
+        self.found_store(first)
 
     def test_two_machines_are_restored_and_the_third_has_the_later_changes(self):
         """Follows larder-recovery(7), 'An older copy of a disk was put back'."""
@@ -104,7 +104,7 @@ class Snapshots(SnapshotTest):
         first.stop()
         self.assert_serves(second)
         self.restore(first, "alone")
-        self.found(first)
+        self.found_store(first)
         self.await_cluster(*machines)
         self.await_returned(first)
         speed_limit("volumes that the snapshot claimed", len(list((first / "a").glob("volume.old-*"))), 1)
@@ -115,7 +115,7 @@ class Snapshots(SnapshotTest):
         self.restore(first, "alone")
         self.disconnect(first)
         self.assert_serves(second)
-        self.found(first)
+        self.found_store(first)
         first.run_larder("put", "apart", data=b"apart")
         first.run_larder("rm", "photos/2")
         self.reconnect(first)
@@ -132,7 +132,7 @@ class Snapshots(SnapshotTest):
         for machine in machines:
             machine.stop()
         self.restore(first, "alone")
-        self.found(first)
+        self.found_store(first)
         self.write_apart(first)
         second.launch("a")
         first.await_output(GAVE_WAY)
@@ -148,7 +148,7 @@ class Snapshots(SnapshotTest):
         for machine in machines:
             machine.stop()
         self.restore(first, "alone")
-        self.found(first)
+        self.found_store(first)
         self.write_apart(first)
         first.server.pause()
         try:
@@ -167,7 +167,7 @@ class Snapshots(SnapshotTest):
         log = roster(second)["log"]
         self.restore(first, "new")
         self.disconnect(first)
-        self.found(first)
+        self.found_store(first)
         self.assertLess(roster(first)["log"], log)
         self.reconnect(first)
         first.await_output(GAVE_WAY)
@@ -208,7 +208,7 @@ class Snapshots(SnapshotTest):
         # The wiped machine creates a new store by mistake.
         first.stop()
         wipe(first / "a")
-        self.found(first)
+        self.found_store(first)
         wait_for("the status names the other store",
                  lambda: "another store responds" in second.run_larder("status", exit_status=ANY).stdout,
                  every=0.1)

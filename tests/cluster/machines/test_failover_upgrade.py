@@ -1,6 +1,6 @@
 """Upgrades of larder and etcd on the machines of `larder server`, and etcd's quota.
 
-found() creates a store on a machine's disk "a", and join() adds a machine. give_etcd() makes a machine find a
+found_store() creates a store on a machine's disk "a", and join() adds a machine. give_etcd() makes a machine find a
 shell script as its etcd. await_sole() waits until its first argument has the only master. The roster is the
 store's list of its machines.
 
@@ -31,7 +31,7 @@ class Upgrades(FailoverTest):
         first, second, third = machines = self.new_hosts(3)
         for machine in machines:
             machine.program = earlier_larder
-        self.found(first)
+        self.found_store(first)
         self.join(second, first)
         self.join(third, first)
         self.stored = self.fill(first, objects(5))

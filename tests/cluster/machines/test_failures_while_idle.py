@@ -53,7 +53,7 @@ class FailuresWhileIdle(FailoverTest):
         dying, hanging = self.new_hosts(2)
         hanging.more["volume"] = ["--reserve=0"]
         for machine, second_disk in (dying, "b"), (hanging, disk.path + "/b"):
-            self.found(machine, second_disk)
+            self.found_store(machine, second_disk)
             self.fill(machine, objects(5))
         address = status(cluster[0])["cluster"]["writer"]
         leader, follower, _ = sorted(cluster, key=lambda machine: not machine.url.endswith(address))

@@ -1,6 +1,6 @@
 """`larder ok-to-stop` says whether a machine may go, and a grown store calls its machines by one name.
 
-Machine N is storeN at 10.9.0.N, with its master on port 3000 and its first volume on 3001. found() creates a
+Machine N is storeN at 10.9.0.N, with its master on port 3000 and its first volume on 3001. found_store() creates a
 store on a machine's disk "a", and join() adds a machine. The command exits with 0 if the machine may stop,
 with 1 if it may not, and with 2 for a wrong argument.
 """
@@ -74,7 +74,7 @@ class OkToStop(FailoverTest):
         first, second, third = self.new_hosts(3)
         # The object is converted at once into three fragments, one per machine. Any two can restore it.
         first.more["master"] = ["--grace=0", "--erasure-pause=0"]
-        self.found(first, "--no-failover", "--erasure", "2+1")
+        self.found_store(first, "--no-failover", "--erasure", "2+1")
         self.join(second, first)
         self.join(third, first)
         stored = self.fill(first, {"/large/0": content(0)})

@@ -79,7 +79,7 @@ class OutageStories(FailoverTest):
         self.mount(second / "b", "64m")
         second.more["volume"] = ["--reserve=4M"]
 
-        self.found(first)
+        self.found_store(first)
         self.join(second, first, "b")
         self.join(third, first)
         self.await_cluster(*self.machines)

@@ -6,7 +6,7 @@ risk if it would be lost with one more machine. A machine has a seat if it runs 
 etcd.
 
 The machines run like the pods of the Helm chart. `self.pods` has those that launch() lists in --machines.
-install() sets that list and starts a store, and replace() restarts a machine with empty disks. await_probe()
+install() sets that list and starts a store, and restart_with_empty_disks() restarts a machine with empty disks. await_probe()
 waits until the machines pass at the same time. holds() returns the keys of which a disk has a replica.
 `machine.more` has further options for a machine's master and volume servers. `self.stored` has the objects
 that the store must have. assert_serves() writes one more object through a machine, and reads them all back.
@@ -104,7 +104,7 @@ class Probe(OrchestratedTest):
         # Whenever the probe passes, the wiped machine has all older objects again, including the unlinked
         # one.
         for machine in self.pods:
-            self.replace(machine)
+            self.restart_with_empty_disks(machine)
             self.await_probe(*self.pods)
             self.assertEqual(len(machine.holds("a", old)), len(old))
         self.assert_serves(first)
@@ -114,11 +114,11 @@ class Probe(OrchestratedTest):
         stored = self.store_everywhere(objects(5))
 
         second.more["volume"] = third.more["volume"] = FULL
-        self.replace(third)
+        self.restart_with_empty_disks(third)
         self.await_probe(*self.pods)  # Two machines still have every object.
 
         # With a second empty machine, only the machine with the objects passes.
-        self.replace(second)
+        self.restart_with_empty_disks(second)
         self.assert_held_up(second)
         wait_for("the other empty machine fails again", lambda: reports_risk(third), every=0.1)
         self.await_probe(first)
@@ -286,7 +286,7 @@ class Probe(OrchestratedTest):
         # The probe still waits for each machine, although all are in one zone.
         for machine in self.pods:
             machine.options = ["--zone=node-1.example"]
-            (self.replace if machine is third else self.restart)(machine)
+            (self.restart_with_empty_disks if machine is third else self.restart)(machine)
             machine.await_banner()
             self.await_probe(*self.pods)
         self.assertEqual(third.holds("a", self.stored), set(self.stored))

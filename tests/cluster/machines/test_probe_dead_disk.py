@@ -1,6 +1,6 @@
 """A dead disk casts no doubt on the replicas with which another machine has been refilled.
 
-The machines run like the pods of the Helm chart. replace() restarts a machine with an empty disk, and
+The machines run like the pods of the Helm chart. restart_with_empty_disks() restarts a machine with an empty disk, and
 await_probe() waits until the machines pass the readiness probe. parts()["a"] is the process of a machine's
 volume server. With --down-after=1h, the store does not give up on the hung volume.
 """
@@ -33,7 +33,7 @@ class DeadDisk(OrchestratedTest):
         try:
             wait_for("the volume is down", lambda: "down" in [volume["state"] for volume in first.volumes()],
                      every=0.1, ignoring=OSError)
-            self.replace(second)
+            self.restart_with_empty_disks(second)
             self.await_replicas(second, "a", stored)
             self.await_probe(*machines)
             # The census lists how many objects have 0, 1, 2 and 3 replicas.
@@ -60,7 +60,7 @@ class DeadDiskWithFragments(CodedPodsTest):
         try:
             wait_for("the volume is down", lambda: "down" in [volume["state"] for volume in first.volumes()],
                      every=0.1, ignoring=OSError)
-            self.replace(second)
+            self.restart_with_empty_disks(second)
             # has_share() is true if the machine has one fragment of each object, and no replica.
             wait_for("the machine is refilled", lambda: self.has_share(second, self.stored),
                      every=0.1, ignoring=OSError)

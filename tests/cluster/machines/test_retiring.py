@@ -1,6 +1,6 @@
 """`larder retire` takes a machine with several disks out of a store, and says when failover ends.
 
-found() creates a store on a machine's disk "a", and join() adds a machine. The first machine also has the
+found_store() creates a store on a machine's disk "a", and join() adds a machine. The first machine also has the
 disks "b" and "c". Machine N is storeN at 10.9.0.N, with its master on port 3000 and its first volume on 3001.
 The roster is the store's list of its machines. A machine has a seat if it runs one of the three members of
 etcd. await_sole() waits until its first argument has the only master.
@@ -21,7 +21,7 @@ from waiting import wait_for
 class RetiringTest(FailoverTest):
     def test_from_four_machines_to_two(self):
         first, second, third, fourth = machines = self.new_hosts(4)
-        self.found(first, "b", "c", "--replicas", "2")
+        self.found_store(first, "b", "c", "--replicas", "2")
         self.stored = self.fill(first, objects(10))
         self.join(second, first)
         self.assertIn("only master", first.run_larder("retire", "store1", exit_status=1).stderr)

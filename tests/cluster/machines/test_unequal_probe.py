@@ -2,7 +2,7 @@
 
 The probe is /admin/ready?serving. It passes only when an orchestrator may wipe the next machine, and
 await_probe() waits for that. The machines run like the pods of the Helm chart. `self.pods` has those that
-launch() lists in --machines. install() sets that list and starts a store, and replace() restarts a machine
+launch() lists in --machines. install() sets that list and starts a store, and restart_with_empty_disks() restarts a machine
 with empty disks.
 
 holds() returns the keys of which a disk has a replica. `machine.more` has further options for a machine's
@@ -34,13 +34,13 @@ def count_confined(machine):
 class UnequalProbe(OrchestratedTest):
     def launch(self, *machines):
         for machine in machines:
-            # The inherited launch() and replace() use the disks in DISKS.
+            # The inherited launch() and restart_with_empty_disks() use the disks in DISKS.
             self.DISKS = machine.disk_names
             super().launch(machine)
 
-    def replace(self, machine):
+    def restart_with_empty_disks(self, machine):
         self.DISKS = machine.disk_names
-        super().replace(machine)
+        super().restart_with_empty_disks(machine)
 
     def new_unequal_pods(self, *options):
         """Returns a large machine with three disks, and two small ones with one disk each."""
@@ -102,7 +102,7 @@ class UnequalProbe(OrchestratedTest):
         self.assertEqual(small[0].holds("a", stored), set(stored))
         wait_for("the status counts no object", lambda: count_confined(large) == 0,
                  every=0.1, ignoring=OSError)
-        self.replace(large)
+        self.restart_with_empty_disks(large)
         self.await_probe(*self.pods)
         self.assert_readable(large, stored)
 
@@ -159,7 +159,7 @@ class UnequalProbe(OrchestratedTest):
 
         self.restart_with_volume_options([], *small)
         self.await_probe(*machines)
-        self.replace(large)
+        self.restart_with_empty_disks(large)
         self.await_probe(*machines)
         self.assert_readable(large, stored)
 

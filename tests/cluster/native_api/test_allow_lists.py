@@ -1,7 +1,7 @@
 """A request is carried out as asked or refused, on the S3 endpoint and on the native API.
 
 `self.s3` sends S3 requests, whose keyword arguments are query parameters, with "-" for "_". `expires` makes a
-presigned URL. refused() checks the status and the code of an S3 error, and has() checks an object's content.
+presigned URL. assert_s3_error() checks the status and the code of an S3 error, and assert_object() checks an object's content.
 `cluster` sends requests to the native API, where the keyword arguments of put() are headers.
 """
 from harness import md5
@@ -17,7 +17,7 @@ CHECKSUM_OF_NOTHING = {"x_amz_checksum_crc32": "AAAAAA==", "x_amz_sdk_checksum_a
 
 class BodyHashTest(S3Test):
     def test_the_native_api_verifies_it(self):
-        cluster = self.store()
+        cluster = self.start_s3_store()
 
         # A body that does not match x-amz-content-sha256 is not stored.
         for number, body in enumerate((b"small", bytes(3 << 20))):
@@ -33,7 +33,7 @@ class BodyHashTest(S3Test):
         self.expect(cluster.put("/hashed/cut", b"v", x_amz_content_sha256=sha256(b"w")[:40]), 400)
 
     def test_a_native_copy_verifies_content_md5(self):
-        cluster = self.store(volumes=1)
+        cluster = self.start_s3_store(volumes=1)
         self.expect(cluster.put("/source", b"v"), 201)
 
         # The digest may be that of the source, or that of the request's empty body.
@@ -54,9 +54,9 @@ class AllowListTest(S3Test):
 
     def assert_unsupported(self, answer, name):
         """Checks that the response is a 501 that names `name`, and that the object is intact."""
-        self.refused(answer, 501, "NotImplemented")
+        self.assert_s3_error(answer, 501, "NotImplemented")
         self.assertIn(name, text(answer, "Message"))
-        self.has(self.object_key, b"photo")
+        self.assert_object(self.object_key, b"photo")
 
     def test_unknown_operations(self):
         s3, key = self.s3, self.object_key
@@ -85,9 +85,9 @@ class AllowListTest(S3Test):
                                 "lock")
 
         # Incomplete and contradictory requests are refused too.
-        self.refused(s3.get(key, {"x-amz-server-side-encryption-customer-key": "k"}), 400, "InvalidArgument")
-        self.refused(s3.put(self.bucket + "/copy", b"body", {"x-amz-copy-source": key}), 400,
-                     "InvalidRequest")
+        self.assert_s3_error(s3.get(key, {"x-amz-server-side-encryption-customer-key": "k"}), 400, "InvalidArgument")
+        self.assert_s3_error(s3.put(self.bucket + "/copy", b"body", {"x-amz-copy-source": key}), 400,
+                             "InvalidRequest")
         self.expect(s3.head(self.bucket + "/copy"), 404)
 
     def test_reads_ignore_unknown_headers(self):
@@ -126,7 +126,7 @@ class AllowListTest(S3Test):
         for path, name, value in (("/", "Action", "ListUsers"), (self.bucket, "events", "s3:ObjectCreated:*"),
                                   (self.bucket, "list-type", "3"), (self.bucket, "replication-metrics", "2"),
                                   (key, "lambdaArn", "arn:minio:s3-object-lambda::redact:webhook")):
-            self.refused(s3.get(path, **{name: value}), 501, "NotImplemented")
+            self.assert_s3_error(s3.get(path, **{name: value}), 501, "NotImplemented")
         for name in ("Action", "events", "list-type"):
             self.assertEqual(self.ok(s3.get(key, **{name: "1"})).body, b"photo")
 
@@ -156,7 +156,7 @@ class AllowListTest(S3Test):
 
         # A checksum is verified on a PUT, but is harmless on a DELETE.
         empty = {"x-amz-checksum-crc32": "AAAAAA=="}
-        self.refused(s3.put(key, b"other", empty), 400, "BadDigest")
+        self.assert_s3_error(s3.put(key, b"other", empty), 400, "BadDigest")
         self.expect(s3.delete(key, {**headers, **empty}, versionId="null"), 204)
 
     def test_aes256_is_not_confirmed_and_is_logged_once(self):
@@ -209,19 +209,19 @@ class PresignedTest(S3Test, MastersTest):
     def test_query_values_count_as_headers_on_every_master(self):
         cluster = self.new_masters(masters=2, volumes=1, master_options=credentials(self))
         for master in cluster.masters:
-            self.enter(master, account=ROOT)
+            self.use_new_bucket(master, account=ROOT)
             s3, key = self.s3, self.bucket + "/k"
             # The JavaScript SDK adds this wrong checksum to every presigned upload, so larder ignores it.
             self.ok(s3.put(key, b"v", expires=600, x_amz_meta_owner="ann b", **CHECKSUM_OF_NOTHING))
-            self.has(key, b"v", {"x-amz-meta-owner": "ann b"})
+            self.assert_object(key, b"v", {"x-amz-meta-owner": "ann b"})
 
             # A signed parameter is checked like the header of the same name.
-            self.refused(s3.put(key, b"w", expires=600, **LOCK), 400, "InvalidRequest")
-            self.refused(s3.put(key, b"w", expires=600, x_amz_checksum_crc32="AAAAAQ=="), 400, "BadDigest")
-            self.refused(s3.put(key, b"w", expires=600, x_amz_meta_a="1\r\nb: 2"), 400, "InvalidArgument")
-            self.refused(s3.put(key, b"w", {"x-amz-meta-a": "1"}, expires=600, x_amz_meta_a="2"), 400,
-                         "InvalidArgument")
+            self.assert_s3_error(s3.put(key, b"w", expires=600, **LOCK), 400, "InvalidRequest")
+            self.assert_s3_error(s3.put(key, b"w", expires=600, x_amz_checksum_crc32="AAAAAQ=="), 400, "BadDigest")
+            self.assert_s3_error(s3.put(key, b"w", expires=600, x_amz_meta_a="1\r\nb: 2"), 400, "InvalidArgument")
+            self.assert_s3_error(s3.put(key, b"w", {"x-amz-meta-a": "1"}, expires=600, x_amz_meta_a="2"), 400,
+                                 "InvalidArgument")
 
             # It can also name the source of a copy.
             self.ok(s3.put(key + "2", b"", expires=600, x_amz_copy_source=key))
-            self.has(key + "2", b"v", {"x-amz-meta-owner": "ann b"})
+            self.assert_object(key + "2", b"v", {"x-amz-meta-owner": "ann b"})

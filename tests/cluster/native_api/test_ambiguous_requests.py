@@ -1,7 +1,7 @@
 """An empty or repeated parameter or header never widens a change.
 
 For example, a DELETE whose versionId is empty must not delete the current object. `self.s3.port` is the S3
-endpoint, and `self.cluster.port` is the native API. has() checks an object's content.
+endpoint, and `self.cluster.port` is the native API. assert_object() checks an object's content.
 """
 from harness import Raw, md5
 from s3 import S3Test, text, texts
@@ -31,10 +31,10 @@ class AmbiguousTest(S3Test):
         """Checks that the response names the offending parameter or header, and that the object is intact."""
         self.assertIn(answer.status, statuses, (name, answer))
         self.assertIn(name.encode(), answer.body)
-        self.has(self.object_key, b"photo")
+        self.assert_object(self.object_key, b"photo")
 
     def test_empty_repeated_and_misspelled_version_ids(self):
-        self.refused(self.s3.delete(self.object_key, versionId=""), 400, "InvalidArgument")
+        self.assert_s3_error(self.s3.delete(self.object_key, versionId=""), 400, "InvalidArgument")
         for port in (self.s3.port, self.cluster.port):
             for method in ("DELETE", "PUT"):
                 for query in ("versionId=", "versionId", "versionId=null&versionId=7",
@@ -47,7 +47,7 @@ class AmbiguousTest(S3Test):
         self.expect(self.send_raw(self.s3.port, "DELETE", "versionId=null&versionId=null&t=1&t=2"), 204)
 
     def test_empty_repeated_and_misspelled_parameters_of_uploads(self):
-        upload = self.upload(self.object_key)
+        upload = self.begin_multipart(self.object_key)
         for method, query, name in (
                 ("DELETE", "uploadId=", "NoSuchUpload"), ("DELETE", "uploadid=" + upload, "uploadid"),
                 ("DELETE", "uploadId=%s&uploadId=7" % upload, "uploadId"),
@@ -80,7 +80,7 @@ class AmbiguousTest(S3Test):
             document = "<Delete><Object><Key>photo</Key>%s</Object></Delete>" % element
             answer = self.ok(self.s3.post(self.bucket, document.encode(), delete=""))
             self.assertEqual(text(answer, "Error/Code"), code)
-            self.has(self.object_key, b"photo")
+            self.assert_object(self.object_key, b"photo")
 
     def test_a_flag_must_be_true_or_false(self):
         for value in ("n", "None", "undefined"):

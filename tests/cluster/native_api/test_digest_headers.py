@@ -1,7 +1,7 @@
 """Content-Digest, Repr-Digest (RFC 9530) and Digest (RFC 3230) are verified or refused.
 
 `self.native` sends the same requests as `self.s3`, but to the native API, which stores an empty object only
-with the header Larder-Empty. has() checks an object's content.
+with the header Larder-Empty. assert_object() checks an object's content.
 """
 import hashlib
 import itertools
@@ -51,7 +51,7 @@ class DigestTest(S3Test):
                     self.expect(self.s3.head(key), 404)
                 else:
                     self.expect(answer, success)
-                    self.has(key, stored)
+                    self.assert_object(key, stored)
 
     def test_right_and_wrong(self):
         for body in (BODY, b""):
@@ -87,36 +87,36 @@ class DigestTest(S3Test):
 
         # The same applies to the trailer of an aws-chunked body.
         key = self.bucket + "/framed"
-        self.refused(self.s3.put(key, chunks(BODY, "content-digest:%s\r\n" % digest(b"x")), AWS_CHUNKED),
-                     400, "BadDigest")
+        self.assert_s3_error(self.s3.put(key, chunks(BODY, "content-digest:%s\r\n" % digest(b"x")), AWS_CHUNKED),
+                             400, "BadDigest")
         self.expect(self.s3.head(key), 404)
         self.ok(self.s3.put(key, chunks(BODY), {**AWS_CHUNKED, "Repr-Digest": digest(BODY)}))
 
     def test_multipart(self):
         key, wrong = self.bucket + "/joined", {"Repr-Digest": digest(b"x")}
-        self.refused(self.s3.post(key, None, wrong, uploads=""), 400, "BadDigest")
+        self.assert_s3_error(self.s3.post(key, None, wrong, uploads=""), 400, "BadDigest")
 
         # A part's digest is verified.
-        upload = self.upload(key)
-        self.refused(self.s3.put(key, BODY, wrong, uploadId=upload, partNumber=1), 400, "BadDigest")
+        upload = self.begin_multipart(key)
+        self.assert_s3_error(self.s3.put(key, BODY, wrong, uploadId=upload, partNumber=1), 400, "BadDigest")
         self.assertIsNone(text(self.s3.get(key, uploadId=upload), "Part"))
         self.ok(self.s3.put(key, BODY, {"Repr-Digest": digest(BODY)}, uploadId=upload, partNumber=1))
 
         # The completion accepts only a digest of its own document.
-        self.refused(self.s3.complete(key, upload, [BODY], wrong), 400, "BadDigest")
+        self.assert_s3_error(self.s3.complete(key, upload, [BODY], wrong), 400, "BadDigest")
         self.expect(self.s3.head(key), 404)
         self.ok(self.s3.complete(key, upload, [BODY],
                                  {"Content-Digest": digest(parts_document([(1, BODY)]))}))
-        self.has(key, BODY)
+        self.assert_object(key, BODY)
 
     def test_copies(self):
         source, key, wrong = self.bucket + "/source", self.bucket + "/copy", {"Repr-Digest": digest(b"x")}
         self.ok(self.s3.put(source, BODY))
 
         # A copy cannot verify a digest of the object.
-        self.refused(self.s3.copy(source, key, wrong), 400, "BadDigest")
-        self.refused(self.s3.copy(source, key, wrong, uploadId=self.upload(key), partNumber=1),
-                     400, "BadDigest")
+        self.assert_s3_error(self.s3.copy(source, key, wrong), 400, "BadDigest")
+        self.assert_s3_error(self.s3.copy(source, key, wrong, uploadId=self.begin_multipart(key), partNumber=1),
+                             400, "BadDigest")
         self.expect(self.native.put(key, b"", wrong, **{"from": source}), 400)
         self.expect(self.s3.head(key), 404)
 

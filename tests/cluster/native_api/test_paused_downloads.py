@@ -88,7 +88,7 @@ class PausedDownloadTest(S3Test):
         wait_for("the servers sleep", asleep)
 
     def test_a_client_stops_reading(self):
-        cluster = self.store(volumes=1)
+        cluster = self.start_s3_store(volumes=1)
         data, key = random.Random(1).randbytes(MIB) * 48, self.bucket + "/large"
         self.ok(self.s3.put(key, data))
 

@@ -3,8 +3,8 @@
 UNLINK hides an object without deleting its files. A file's name is the key in base64, followed by
 ".GENERATION" unless that version number is 0. The name without that suffix is the "first name".
 
-held() sends an S3 PUT without its last byte, and returns the connection. soon() repeats a request while it
-gets 409, because the key is busy. has() checks an object's content.
+put_all_but_last_byte() sends an S3 PUT without its last byte, and returns the connection. soon() repeats a request while it
+gets 409, because the key is busy. assert_object() checks an object's content.
 """
 import os
 from pathlib import Path
@@ -30,26 +30,26 @@ class UnlinkedTest(S3Test):
         wait_for("only the expected replicas are left", has_only_these_replicas, ignoring=FileNotFoundError)
 
     def test_a_put_that_fails(self):
-        cluster = self.store("--max-value", "100000", volumes=2, replicas=2)
+        cluster = self.start_s3_store("--max-value", "100000", volumes=2, replicas=2)
         key = self.put_and_unlink(cluster, "/k")
 
         # The uploads have a wrong MD5 or checksum, are too large, or are aborted. 186a1 is the chunk's
         # size in hexadecimal, one byte more than --max-value.
         self.soon(lambda: cluster.put(key, "new", Content_MD5=md5(b"other")), 422)
-        self.refused(self.s3.put(key, b"new", {"x-amz-checksum-crc32": "AAAAAQ=="}), 400, "BadDigest")
-        self.refused(self.s3.put(key, b"186a1\r\n%s\r\n0\r\n\r\n" % bytes(100001),
-                                 {"Transfer-Encoding": "chunked"}),
-                     400, "EntityTooLarge")
-        self.held(key, bytes(90000)).close()
+        self.assert_s3_error(self.s3.put(key, b"new", {"x-amz-checksum-crc32": "AAAAAQ=="}), 400, "BadDigest")
+        self.assert_s3_error(self.s3.put(key, b"186a1\r\n%s\r\n0\r\n\r\n" % bytes(100001),
+                                         {"Transfer-Encoding": "chunked"}),
+                             400, "EntityTooLarge")
+        self.put_all_but_last_byte(key, bytes(90000)).close()
 
         self.wait_for_files(cluster, key, b"hidden")
         self.assertEqual(cluster.list(key, "unlinked")["keys"], [key])
         self.expect(cluster.get(key), 404)
 
     def test_a_crash_during_the_upload(self):
-        cluster = self.store(volumes=2, replicas=2)
+        cluster = self.start_s3_store(volumes=2, replicas=2)
         key = self.put_and_unlink(cluster, "/k")
-        self.held(key, bytes(90000))
+        self.put_all_but_last_byte(key, bytes(90000))
         cluster.master.kill()
         cluster.start_master()
         cluster.client.close()
@@ -57,35 +57,35 @@ class UnlinkedTest(S3Test):
         self.wait_for_files(cluster, key, b"hidden")
 
     def test_the_new_object_gets_the_first_name(self):
-        cluster = self.store(volumes=2, replicas=2)
+        cluster = self.start_s3_store(volumes=2, replicas=2)
         for name, body in (("/empty", b""), ("/small", b"new"), ("/large", os.urandom(3 << 20))):
             key = self.put_and_unlink(cluster, name)
             self.ok(self.s3.put(key, body, {"x-amz-meta-a": "b", "Content-Type": "text/css"}))
-            self.has(key, body, {"x-amz-meta-a": "b", "content-type": "text/css"})
+            self.assert_object(key, body, {"x-amz-meta-a": "b", "content-type": "text/css"})
             self.wait_for_files(cluster, key, body)
 
         key = self.put_and_unlink(cluster, "/joined")
         self.put_in_parts(key, [b"part"])
-        self.has(key, b"part", {"etag": joined_etag([b"part"])})
+        self.assert_object(key, b"part", {"etag": joined_etag([b"part"])})
         self.wait_for_files(cluster, key, b"part")
 
         self.assertEqual(cluster.list(self.bucket, "unlinked")["keys"], [])
         cluster.run_larder("verify", "--deep")
 
     def test_an_upload_that_is_overtaken(self):
-        cluster = self.store(volumes=2, replicas=2)
+        cluster = self.start_s3_store(volumes=2, replicas=2)
         key = self.put_and_unlink(cluster, "/k")
-        connection = self.held(key, b"slow")
+        connection = self.put_all_but_last_byte(key, b"slow")
         self.soon(lambda: cluster.put(key, "fast"), 201)
         # The first upload gets its last byte. It finishes last, so its object wins.
         self.ok(connection.send(b"w").answer("PUT"))
-        self.has(key, b"slow")
+        self.assert_object(key, b"slow")
 
     def test_an_upload_that_pauses(self):
-        cluster = self.store(volumes=2, replicas=2)
+        cluster = self.start_s3_store(volumes=2, replicas=2)
         key = self.put_and_unlink(cluster, "/k")
-        connection = self.held(key, b"slow")
+        connection = self.put_all_but_last_byte(key, b"slow")
         # The key is busy until the paused upload lets other requests go first. It then still has no object.
         self.soon(lambda: cluster.request("UNLINK", key), 404)
         self.ok(connection.send(b"w").answer("PUT"))
-        self.has(key, b"slow")
+        self.assert_object(key, b"slow")

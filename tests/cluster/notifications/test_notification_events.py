@@ -30,7 +30,7 @@ class Events(NotificationTest):
         self.expected, self.default_version = [], None
 
     def new_bucket(self, store, *versioning):
-        self.enter(store.master)
+        self.use_new_bucket(store.master)
         self.notify(rule("app"))
         for status in versioning:
             self.versioning(status)
@@ -144,7 +144,7 @@ class Events(NotificationTest):
         for version in texts(self.s3.get(self.bucket, versions="", prefix="0"), "Version/VersionId"):
             self.ok(self.s3.put(key, tags, tagging="", versionId=version))
         self.expect(self.s3.delete(key, tagging=""), 204)
-        self.expect(self.s3.delete(key, uploadId=self.upload(key, [b"part"])), 204)
+        self.expect(self.s3.delete(key, uploadId=self.begin_multipart(key, [b"part"])), 204)
         cluster.wait_idle()
 
         # Neither do a repair and a drain.

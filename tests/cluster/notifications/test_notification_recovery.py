@@ -52,7 +52,7 @@ class OneMaster(NotificationTest, BackupTest):
         # index.
         self.repair(cluster)
         cluster.wait_master_ready()
-        self.has(self.bucket + "/after-the-backup", b"v")
+        self.assert_object(self.bucket + "/after-the-backup", b"v")
         self.put("new")
         self.assertEqual([event.key[len(self.bucket) + 1:]
                           for event in self.all_events(cluster.master, receiver)],
@@ -66,7 +66,7 @@ class SeveralMasters(NotificationTest, MastersTest):
     def test_leaders_are_replaced_with_their_indexes(self):
         self.receiver = Receiver(self, fails_sometimes())
         cluster = self.new_masters(volumes=1, master_options=["--webhooks", targets_file(app=self.receiver)])
-        self.enter(cluster.writer())
+        self.use_new_bucket(cluster.writer())
         self.notify(rule("app"))
         writers = Writers(self, cluster.masters, seed(2))
 

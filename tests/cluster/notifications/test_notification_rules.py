@@ -18,7 +18,7 @@ class Rules(NotificationTest):
 
     def test_filters(self):
         self.receiver, other = Receiver(self), Receiver(self)
-        cluster = self.store("--webhooks", targets_file(app=self.receiver, other=other), volumes=1)
+        cluster = self.start_s3_store("--webhooks", targets_file(app=self.receiver, other=other), volumes=1)
         self.put("before")
         self.notify(rule("app", "s3:ObjectCreated:Put", name="photos", prefix="in/", suffix=".jpg"),
                     rule("App", "s3:ObjectCreated:*", name="rest", prefix="in/"),
@@ -60,20 +60,20 @@ class Rules(NotificationTest):
     def test_refusals_and_permissions(self):
         receiver = Receiver(self)
         credentials = file_with("%s %s admin\n%s %s read,write\n%s %s read\n" % (*ROOT, *ANN, *READER))
-        cluster = self.store("--webhooks", targets_file(app=receiver, other=receiver), "--credentials",
-                             credentials,
-                             account=ROOT, volumes=1)
+        cluster = self.start_s3_store("--webhooks", targets_file(app=receiver, other=receiver), "--credentials",
+                                      credentials,
+                                      account=ROOT, volumes=1)
         writer, reader = (endpoint_of(cluster.master, account=key) for key in (ANN, READER))
         kept = rule("app", name="kept")
 
         # A writer may send the configuration that the bucket already has. A reader may not.
         for body in (None, b"", document(), b"<NotificationConfiguration/>"):
             self.ok(writer.put(self.bucket, body, notification=""))
-            self.refused(reader.put(self.bucket, body, notification=""), 403, "AccessDenied")
+            self.assert_s3_error(reader.put(self.bucket, body, notification=""), 403, "AccessDenied")
 
         # The refusal does not tell whether a target exists.
         for body in (document(kept), document(rule("unknown"))):
-            self.refused(writer.put(self.bucket, body, notification=""), 403, "AccessDenied")
+            self.assert_s3_error(writer.put(self.bucket, body, notification=""), 403, "AccessDenied")
 
         # A bucket can have 100 rules, and repeated ones count once.
         many = [rule("app", name=str(number)) for number in range(100)]
@@ -84,7 +84,7 @@ class Rules(NotificationTest):
         # The writer may repeat these rules too, but may not change them.
         self.ok(writer.put(self.bucket, document(kept), notification=""))
         for body in (b"", document(), document(rule("other"))):
-            self.refused(writer.put(self.bucket, body, notification=""), 403, "AccessDenied")
+            self.assert_s3_error(writer.put(self.bucket, body, notification=""), 403, "AccessDenied")
 
         # An invalid or unsupported rule is refused with advice, and changes nothing.
         for rules, status, code, advice in (
@@ -100,9 +100,9 @@ class Rules(NotificationTest):
                 *(("<%sConfiguration/>" % kind, 501, "NotImplemented", "only to webhooks")
                   for kind in ("Topic", "CloudFunction", "EventBridge"))):
             response = self.s3.put(self.bucket, document(rules), notification="")
-            self.refused(response, status, code)
+            self.assert_s3_error(response, status, code)
             self.assertIn(advice, text(response, "Message"))
-        self.refused(self.s3.put("/no-bucket", document(kept), notification=""), 404, "NoSuchBucket")
+        self.assert_s3_error(self.s3.put("/no-bucket", document(kept), notification=""), 404, "NoSuchBucket")
         self.assertEqual(self.stored_rule_ids(), ["kept"])
 
         # An empty body removes the rules, and so does deleting the bucket.
@@ -114,8 +114,8 @@ class Rules(NotificationTest):
         self.assertEqual(self.stored_rule_ids(), [])
 
     def test_a_store_without_targets(self):
-        cluster = self.store(volumes=1)
+        cluster = self.start_s3_store(volumes=1)
         response = self.s3.put(self.bucket, document(rule("app")), notification="")
-        self.refused(response, 400, "InvalidArgument")
+        self.assert_s3_error(response, 400, "InvalidArgument")
         self.assertIn("--webhooks", text(response, "Message"))
         self.assertNotIn("webhooks", cluster.admin("/admin/status"))

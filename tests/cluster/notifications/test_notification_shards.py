@@ -96,7 +96,7 @@ class Sequencers(SequencerTest):
 
         # The new shard's clock is ten minutes slow.
         shard = self.cluster.new_shard()
-        self.shifted_clock(-600).govern(shard)
+        self.shifted_clock(-600).apply_to(shard)
         shard.start()
         self.cluster.wait_settled()
         self.write_round()

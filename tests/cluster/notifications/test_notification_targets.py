@@ -33,7 +33,7 @@ class Targets(NotificationTest, ShardsTest):
         choosy = Receiver(self, lambda event: 400 if event.key.endswith("/bad") else 204)
         targets = {"good": good, "endless": endless, "redirecting": redirecting, "hanging": hanging,
                    "choosy": choosy, "closed": "http://127.0.0.1:%d/" % free_port()}
-        cluster = self.store("--webhooks", targets_file(**targets), volumes=1)
+        cluster = self.start_s3_store("--webhooks", targets_file(**targets), volumes=1)
         # The endless receiver gets only the event of the key "00".
         self.notify(*(rule(name, prefix="00" if name == "endless" else "") for name in targets))
 
@@ -77,7 +77,7 @@ class Targets(NotificationTest, ShardsTest):
     def test_a_receiver_that_hangs_from_the_start(self):
         hanging = Receiver(self,
                            lambda event: 200 if event.key in {post.key for post in hanging.posts} else HANG)
-        cluster = self.store("--webhooks", targets_file(hanging=hanging), volumes=1)
+        cluster = self.start_s3_store("--webhooks", targets_file(hanging=hanging), volumes=1)
         self.notify(rule("hanging"))
         for number in range(10):
             self.put(str(number))
@@ -91,7 +91,7 @@ class Targets(NotificationTest, ShardsTest):
         master must ask for each connection to be closed."""
         is_queued = threading.Event()
         receiver = Receiver(self, lambda event: is_queued.wait(600) and 200, connections=1)
-        self.store("--webhooks", targets_file(single=receiver), volumes=1)
+        self.start_s3_store("--webhooks", targets_file(single=receiver), volumes=1)
         self.notify(rule("single"))
         for number in range(10):
             self.put(str(number))

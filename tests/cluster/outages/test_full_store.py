@@ -25,7 +25,7 @@ class LargeReserve(LockTest, LifecycleTest):
         self.assert_can_be_emptied(servers_of=lambda cluster: [cluster.master])
 
     def test_a_deny_can_be_added(self):
-        cluster = self.store(*credentials(self), account=ROOT, volumes=1)
+        cluster = self.start_s3_store(*credentials(self), account=ROOT, volumes=1)
         self.make_full(cluster.volumes)
 
         statement = {"Effect": "Deny", "Principal": "*", "Action": "s3:GetObject",
@@ -33,11 +33,11 @@ class LargeReserve(LockTest, LifecycleTest):
         policy = json.dumps({"Version": "2012-10-17", "Statement": [statement]}).encode()
         self.patiently(lambda: self.s3.put(self.bucket, policy, policy=""), 200, 204)
 
-        self.denied(endpoint_of(cluster.master, account=READER).get(self.bucket + "/secret"))
+        self.assert_denied(endpoint_of(cluster.master, account=READER).get(self.bucket + "/secret"))
 
     def test_a_delete_waits_for_an_offline_volume(self):
         """Clients retry after a 503, but not after a 507."""
-        cluster = self.store(volumes=2)
+        cluster = self.start_s3_store(volumes=2)
         self.put()
         full, offline = cluster.volumes
         offline.stop()
@@ -61,7 +61,7 @@ class LargeReserve(LockTest, LifecycleTest):
 
     def assert_can_be_emptied(self, servers_of):
         """Makes the disks of servers_of(cluster) full, and removes objects in every way."""
-        cluster = self.store(volumes=2)
+        cluster = self.start_s3_store(volumes=2)
         held = self.put({"x-amz-object-lock-legal-hold": "ON"})
         for name in ("/cli", "/expires"):
             self.ok(self.s3.put(self.bucket + name, b"value"))
@@ -78,7 +78,7 @@ class LargeReserve(LockTest, LifecycleTest):
 
         # A legal hold still protects its version, and can be lifted.
         self.is_locked(held)
-        self.ok(self.hold("OFF", versionId=held))
+        self.ok(self.put_legal_hold("OFF", versionId=held))
         self.expect(self.s3.delete(self.object_key, versionId=held), 204)
 
         # A lifecycle rule can be added, and takes effect.

@@ -1,7 +1,7 @@
 """A change whose response is lost is not sent again, because it could destroy a newer object.
 
 A LossyRelay stands in front of a master, and loses the first request that begins with a given text, or the
-response to that request. Its `count` is the number of such requests that it has seen. has() checks an
+response to that request. Its `count` is the number of such requests that it has seen. assert_object() checks an
 object's content.
 """
 import contextlib
@@ -30,7 +30,7 @@ class CommandTest(S3Test):
         cls.cluster = Cluster(**with_endpoint("--overwrite", volumes=1))
 
     def setUp(self):
-        self.enter(self.cluster.master)
+        self.use_new_bucket(self.cluster.master)
         self.relay = self.enterContext(LossyRelay(self.cluster.port))
         self.name = self.bucket + "/key"
         self.ok(self.s3.put(self.name, b"old"))
@@ -50,7 +50,7 @@ class CommandTest(S3Test):
                                      meanwhile=lambda: self.s3.put(self.name, b"newer"))
             self.assertIn(UNKNOWN, self.through_relay(*args, exit_status=1).stderr)
             self.assertEqual(self.relay.count, 1)
-            self.has(self.name, b"newer")
+            self.assert_object(self.name, b"newer")
 
     def test_deletes(self):
         self.check_sent_once("DELETE", "rm", self.name)
@@ -75,7 +75,7 @@ class CommandTest(S3Test):
         self.relay.lose_response("DELETE ")
         self.through_relay("undo", self.name)
         self.assertEqual(self.relay.count, 2)
-        self.has(self.name, b"old")
+        self.assert_object(self.name, b"old")
 
         # Copying an old version again is not.
         self.ok(self.s3.put(self.name, b"second"))
@@ -88,7 +88,7 @@ class CommandTest(S3Test):
         self.relay.lose_request("PUT ")
         self.through_relay("put", "-r", self.folder, self.bucket)
         self.assertEqual(self.relay.count, 2)
-        self.has(self.name, data)
+        self.assert_object(self.name, data)
 
     def test_a_read_is_repeated(self):
         self.relay.lose_response("GET " + self.name)
@@ -163,7 +163,7 @@ class Forwarding:
 
     def check_delete(self, relay, key):
         response = self.lose_forwarded_delete(relay, key, "DELETE", key)
-        self.refused(response, 503, "ServiceUnavailable")
+        self.assert_s3_error(response, 503, "ServiceUnavailable")
         self.assertIn(UNKNOWN, text(response, "Message"))
 
 
@@ -179,7 +179,7 @@ class LeaderTest(Forwarding, S3Test):
 
         follower = cluster.add_master().start()
         cluster.wait_master_ready()
-        self.enter(follower)
+        self.use_new_bucket(follower)
         self.check_delete(relay, self.bucket + "/key")
 
 

@@ -51,7 +51,7 @@ class SlowIndexTest(ClusterTest):
         # Restart the master on a disk whose reads the test can delay.
         cluster.master.stop()
         self.disk = SlowIndex(cluster.path("slow"))
-        self.disk.govern(cluster.master)
+        self.disk.apply_to(cluster.master)
         cluster.start_master()
         cluster.settle()
         self.read_cached_key()

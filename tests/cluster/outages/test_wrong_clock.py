@@ -1,6 +1,6 @@
 """A wrong clock may delay expiry, but never destroys data, ends a lock, reorders writes or reuses an ID.
 
-clock.shift() sets how many seconds the clock of the servers under govern() is ahead of the real one. A master
+clock.shift() sets how many seconds the clock of the servers under apply_to() is ahead of the real one. A master
 that distrusts its clock says so in its status, until the clock is right again or `larder confirm-clock`
 confirms it.
 
@@ -34,11 +34,11 @@ class OneMaster(LockTest, LifecycleTest):
         """Starts a store whose clock is `shift` seconds ahead."""
         self.cluster = cluster = self.new_cluster(**with_endpoint(volumes=1), start=False)
         self.clock = Clock(cluster.path("clock"))
-        self.clock.govern(*(cluster.servers() if volumes_too else [cluster.master]))
+        self.clock.apply_to(*(cluster.servers() if volumes_too else [cluster.master]))
         self.clock.shift(shift)
         cluster.volumes[0].start()
         cluster.start_master()
-        self.enter(cluster.master)
+        self.use_new_bucket(cluster.master)
 
     def restart(self, shift):
         self.cluster.master.stop()
@@ -69,7 +69,7 @@ class OneMaster(LockTest, LifecycleTest):
         """Checks that the version survives lifecycle rules, a deletion and a weaker retention."""
         self.apply_rules()
         self.is_locked(version)
-        self.denied(self.retain("GOVERNANCE", FAR_FUTURE, versionId=version))
+        self.assert_denied(self.put_retention("GOVERNANCE", FAR_FUTURE, versionId=version))
         self.assertEqual(self.ok(self.s3.get(self.object_key)).headers["x-amz-version-id"], version)
 
     def put_locked_version(self):
@@ -169,12 +169,12 @@ class OneMaster(LockTest, LifecycleTest):
         self.clock.shift(0)
         self.wait_trusted()
         self.apply_rules()
-        self.has(self.object_key, b"value")
+        self.assert_object(self.object_key, b"value")
         self.is_locked(self.put())
 
     def test_an_open_upload_is_not_abandoned(self):
         self.start()
-        upload = self.upload(self.object_key, [b"part"])
+        upload = self.begin_multipart(self.object_key, [b"part"])
         self.set_rules(rule("<AbortIncompleteMultipartUpload><DaysAfterInitiation>1</DaysAfterInitiation>"
                             "</AbortIncompleteMultipartUpload>"))
 
@@ -230,7 +230,7 @@ class OneMaster(LockTest, LifecycleTest):
     def test_an_empty_store_follows_its_clock(self):
         cluster = self.cluster = self.new_cluster(volumes=1, start=False)
         clock = Clock(cluster.path("clock"))
-        clock.govern(*cluster.servers())
+        clock.apply_to(*cluster.servers())
         clock.shift(YEAR)
         cluster.volumes[0].start()
         cluster.start_master()
@@ -247,7 +247,7 @@ class Followers(MastersTest):
         follower = cluster.followers()[0]
         follower.stop()
         clock = Clock(cluster.path("clock"))
-        clock.govern(follower)
+        clock.apply_to(follower)
         clock.shift(-YEAR)
         follower.start()
 

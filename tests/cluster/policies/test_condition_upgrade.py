@@ -1,6 +1,6 @@
 """A policy with a newer condition key is refused until every master can read that condition key.
 
-One master of a cluster, or one shard, runs an earlier release at first, and is then upgraded. self.enter()
+One master of a cluster, or one shard, runs an earlier release at first, and is then upgraded. self.use_new_bucket()
 makes `self.s3` a client of a master, and creates the bucket `self.bucket`.
 """
 import collections
@@ -83,7 +83,7 @@ class Followers(ConditionTest, MastersTest):
         cluster = self.cluster = self.new_masters(masters=2, volumes=1, master_options=master_options,
                                                   volume_options=volume_options)
         leader, follower = cluster.leader_and_follower(ROOT)
-        self.enter(leader, account=ROOT)
+        self.use_new_bucket(leader, account=ROOT)
 
         def keep_follower_from_leading():
             """A leader of the earlier release would refuse the policy itself, without the advice."""
@@ -109,7 +109,7 @@ class Shards(ConditionTest, ShardsTest):
         master_options, volume_options = access_options()
         store = self.new_store(Guarded,
                                **with_endpoint(*master_options, volumes=1, volume_options=volume_options))
-        self.enter(store.master, account=ROOT)
+        self.use_new_bucket(store.master, account=ROOT)
         second = store.join([*master_options, "--s3", str(free_port())])
         self.check_refused_until_upgrade(release, master=store.master, other=second,
                                          key=store.key_of(second, self.bucket + "/k"))

@@ -198,7 +198,7 @@ class DenialTest(S3Test):
                                               *secret.options, volumes=1, volume_options=secret.options))
 
     def setUp(self):
-        self.enter(self.cluster.master, account=ROOT)
+        self.use_new_bucket(self.cluster.master, account=ROOT)
         self.other_bucket, self.count = self.bucket + "-other", 0
         self.ok(self.s3.put(self.other_bucket))
         self.ok(self.s3.put(self.other_bucket + "/plain", b"new"))
@@ -270,9 +270,9 @@ class DenialTest(S3Test):
         self.ok(self.s3.put(ann.key, b"v", {"x-amz-tagging": "old=1"}))
         self.expect(ann.copy_out(), 403)
         # "1v" is a well-formed ID of a version that does not exist.
-        self.refused(Sender(self, ANN, ann.key, "1v").copy_out(), 404, "NoSuchVersion")
+        self.assert_s3_error(Sender(self, ANN, ann.key, "1v").copy_out(), 404, "NoSuchVersion")
         self.expect(Sender(self, BOB, ann.key).native("UNLINK"), 204)
-        self.refused(ann.copy_out(), 404, "NoSuchKey")
+        self.assert_s3_error(ann.copy_out(), 404, "NoSuchKey")
 
     def test_requests_without_the_effect_still_work(self):
         self.deny("PutObjectTagging", "DeleteObject")
@@ -297,7 +297,7 @@ class DenialTest(S3Test):
         self.ok(self.s3.put(key, b"v"))
         for path in (self.bucket, key):
             for fields in ({"x-amz-acl": "public-read"}, GRANT):
-                self.refused(self.s3.put(path, acl(), fields, acl=""), 400, "InvalidRequest")
+                self.assert_s3_error(self.s3.put(path, acl(), fields, acl=""), 400, "InvalidRequest")
             self.expect(S3(self.s3.port).get(path), 403)
 
             # An empty chunked body is no document, so the header applies.

@@ -55,8 +55,8 @@ def check_denied_tag(test, sender, condition_key):
 class Users(S3Test):
     def setUp(self):
         secret = Secret().options
-        cluster = self.store("--credentials", file_with("%s %s keys\n" % ROOT), *secret,
-                             account=ROOT, volumes=1, volume_options=secret)
+        cluster = self.start_s3_store("--credentials", file_with("%s %s keys\n" % ROOT), *secret,
+                                      account=ROOT, volumes=1, volume_options=secret)
         self.master = cluster.master
         self.anonymous = S3(self.s3.port)
 
@@ -154,11 +154,11 @@ class Translation(ImportTest):
 
     def setUp(self):
         # The first store is the source of the import.
-        self.store(volumes=1)
+        self.start_s3_store(volumes=1)
         self.source, self.source_bucket = self.s3, self.bucket
 
         # The second store is the destination. From here on, `self.s3` is its client, and signs as root.
-        self.master_url = self.store(*credentials(self), account=ROOT, volumes=1).url
+        self.master_url = self.start_s3_store(*credentials(self), account=ROOT, volumes=1).url
         self.anonymous, self.name = S3(self.s3.port), self.source_bucket[1:]
 
         # The destination already has the bucket, and two objects.

@@ -9,7 +9,7 @@ import os
 import shutil
 
 from access import Secret
-from corruption import spoil
+from corruption import replace_with_garbage
 from harness import curl, free_port
 from masters import MastersTest
 from s3 import S3Test, endpoint_of, files_of, with_endpoint
@@ -51,7 +51,7 @@ class Followers(PolicyTest, MastersTest):
         cluster = self.new_masters(masters=2, volumes=1, master_options=credentials(self) + secret,
                                    volume_options=secret)
         leader, follower = cluster.leader_and_follower(ROOT)
-        self.enter(leader, account=ROOT)
+        self.use_new_bucket(leader, account=ROOT)
         key = self.bucket + "/k"
         self.expect_address_decides(follower, [key])
         self.ok(self.s3.put(key, b"v"))
@@ -67,7 +67,7 @@ class Followers(PolicyTest, MastersTest):
             # and ?avoid reports a missing replica, for which a follower normally redirects to the leader.
             self.expect(curl(*ADMIN, "-X", "DELETE", follower.url + key + "?stale"), 403)
             self.expect(curl(follower.url + key + "?avoid=x"), 401)
-            self.refused(endpoint_of(follower).get(key), 403, "AccessDenied")
+            self.assert_s3_error(endpoint_of(follower).get(key), 403, "AccessDenied")
 
 
 class Shards(PolicyTest, ShardsTest):
@@ -75,7 +75,7 @@ class Shards(PolicyTest, ShardsTest):
         secret = Secret().options
         options = credentials(self) + secret
         store = self.new_store(Guarded, **with_endpoint(*options, volumes=1, volume_options=secret))
-        self.enter(store.master, account=ROOT)
+        self.use_new_bucket(store.master, account=ROOT)
         second = store.join([*options, "--s3", str(free_port())])
         keys = [store.key_of(master, self.bucket + "/k") for master in (store.master, second)]
         self.expect_address_decides(store.master, keys)
@@ -90,12 +90,12 @@ class Shards(PolicyTest, ShardsTest):
 class OneMaster(PolicyTest, BackupTest):
     def test_an_open_store_refuses_a_deny(self):
         """A store without credentials gives everyone full access, so it could not enforce a Deny."""
-        self.store(volumes=1)
-        self.refused(self.put_policy("Deny", "s3:GetObject"), 501, "NotImplemented")
+        self.start_s3_store(volumes=1)
+        self.assert_s3_error(self.put_policy("Deny", "s3:GetObject"), 501, "NotImplemented")
         self.expect(self.put_policy("Allow", "s3:GetObject"), 204)
 
     def test_a_restored_policy_grants_nothing(self):
-        cluster = self.store(volumes=1)
+        cluster = self.start_s3_store(volumes=1)
         key = self.bucket + "/k"
         self.ok(self.s3.put(key, b"v"))
         self.expect(self.put_policy("Allow", "s3:GetObject"), 204)
@@ -109,14 +109,14 @@ class OneMaster(PolicyTest, BackupTest):
         # Until the restored index is reconciled, only signed requests can read the object.
         wait_for("a signed read works",
                  lambda: endpoint_of(cluster.master, account=ROOT).get(key).status == 200)
-        self.refused(self.s3.get(key), 403, "AccessDenied")
+        self.assert_s3_error(self.s3.get(key), 403, "AccessDenied")
         self.expect(curl(cluster.master.url + key), 401)
 
     def test_a_listing_across_buckets_obeys_each_bucket(self):
         options = credentials(self)
         with open(options[1], "a") as file:
             file.write("anonymous - read\n")
-        cluster = self.store(*options, account=ROOT, volumes=1)
+        cluster = self.start_s3_store(*options, account=ROOT, volumes=1)
         everything = cluster.master.url + "/?list"
         self.expect(curl(everything), 200)
 
@@ -128,13 +128,13 @@ class OneMaster(PolicyTest, BackupTest):
         self.expect(curl(*ADMIN, everything), 200)
 
         # The settings that the master cannot read might contain a Deny. They are stored as the object
-        # /admin/s3/c/BUCKET. spoil() fills its file with nonsense before the rebuild, and the file is
+        # /admin/s3/c/BUCKET. replace_with_garbage() fills its file with nonsense before the rebuild, and the file is
         # removed afterwards.
         cluster.settle()
         cluster.master.stop()
         shutil.rmtree(cluster.path("index"))
         for path in files_of(cluster, "/admin/s3/c" + self.bucket):
-            spoil(path, cluster.path("hidden"))
+            replace_with_garbage(path, cluster.path("hidden"))
         cluster.run_larder("rebuild", "--db", cluster.path("index"), "--replicas", "1", "--subvolumes", "2",
                            "--volumes", ",".join(cluster.names()), exit_status=1)
         for path in files_of(cluster, "/admin/s3/c" + self.bucket):

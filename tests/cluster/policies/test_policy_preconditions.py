@@ -1,7 +1,7 @@
 """A bucket policy can demand conditional writes, on both APIs.
 
 The policy denies a write that lacks the required header, which gives 403. If the header is there but its
-precondition fails, the write gets 412. has() checks an object's content.
+precondition fails, the write gets 412. assert_object() checks an object's content.
 """
 import json
 
@@ -18,7 +18,7 @@ class ConditionalWriteTest(S3Test):
     def demand(self, key, actions):
         """Starts a store with one object. Its policy denies the actions without the condition key `key`."""
         accounts = file_with("%s %s admin\n%s %s read,write\n" % (*ROOT, *ANN))
-        self.cluster = self.store("--credentials", accounts, account=ROOT, volumes=1)
+        self.cluster = self.start_s3_store("--credentials", accounts, account=ROOT, volumes=1)
         self.ann, self.object_key = endpoint_of(self.cluster.master, account=ANN), self.bucket + "/k"
         # ObjectCreationOperation exempts the earlier steps of a multipart upload.
         condition = {"Null": {key: "true"}, "BoolIfExists": {"s3:ObjectCreationOperation": "true"}}
@@ -47,8 +47,8 @@ class ConditionalWriteTest(S3Test):
             self.expect(write(self.object_key, {"If-None-Match": '"other"'}), 403)
             self.expect(write(self.object_key, NEW_ONLY), 412)
             self.expect(write(f"{self.object_key}{number}", NEW_ONLY), 200, 201)
-            self.has(f"{self.object_key}{number}", b"second")
-        self.has(self.object_key, b"first")
+            self.assert_object(f"{self.object_key}{number}", b"second")
+        self.assert_object(self.object_key, b"first")
 
     def test_only_a_known_object_is_changed(self):
         self.demand("s3:if-match", "PutObject DeleteObject")
@@ -56,6 +56,6 @@ class ConditionalWriteTest(S3Test):
                          self.native("DELETE", self.object_key, {})):
             self.expect(response, 403)
         self.expect(self.ann.delete(self.object_key, {"If-Match": etag(b"other")}), 412)
-        self.has(self.object_key, b"first")
+        self.assert_object(self.object_key, b"first")
         self.ok(self.ann.put(self.object_key, b"second", {"If-Match": etag(b"first")}))
         self.expect(self.ann.delete(self.object_key, {"If-Match": etag(b"second")}), 204)

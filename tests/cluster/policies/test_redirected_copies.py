@@ -22,7 +22,7 @@ class RedirectedCopies(S3Test, ShardsTest):
         with open(options[1], "w") as file:
             file.write("%s %s admin\nann ann-secret read,write\nbob bob-secret read,write\n" % ROOT)
         store = self.new_store(Guarded, **with_endpoint(*options, volumes=1, volume_options=secret))
-        self.enter(store.master, account=ROOT)
+        self.use_new_bucket(store.master, account=ROOT)
         second = store.join([*options, "--s3", str(free_port())])
 
         source, copy = self.bucket + "/source", store.key_of(second, self.bucket + "/copy")

@@ -75,7 +75,7 @@ class Followers(ProxyTest, MastersTest):
         cluster = self.new_masters(masters=2, volumes=1, volume_options=secret,
                                    master_options=[*credentials(self), *secret, *TRUST, "--overwrite"])
         leader, follower = cluster.leader_and_follower(ROOT)
-        self.enter(leader, account=ROOT)
+        self.use_new_bucket(leader, account=ROOT)
         self.check_cases(follower, self.bucket + "/k", BASIC_CASES)
         self.wait_until_the_client_is_logged(cluster.masters)
 
@@ -85,7 +85,7 @@ class Shards(ProxyTest, ShardsTest):
         secret = Secret().options
         options = [*credentials(self), *secret, *TRUST, "--overwrite"]
         store = self.new_store(Guarded, **with_endpoint(*options, volumes=1, volume_options=secret))
-        self.enter(store.master, account=ROOT)
+        self.use_new_bucket(store.master, account=ROOT)
         second = store.join([*options, "--s3", str(free_port())])
         self.check_cases(store.master, store.key_of(store.master, self.bucket + "/k"), CASES)
         self.wait_until_the_client_is_logged([store.master])

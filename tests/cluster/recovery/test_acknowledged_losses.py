@@ -76,7 +76,7 @@ class Replicas(LossTest, LockTest):
         return self.new_cluster(**{"volumes": 3, "replicas": 2, "subvolumes": 1, **options})
 
     def test_a_locked_version(self):
-        store = self.store(volumes=3, replicas=2, subvolumes=1)
+        store = self.start_s3_store(volumes=3, replicas=2, subvolumes=1)
         version = self.put({MODE: "COMPLIANCE", UNTIL: LATE})
         holder = store.volume_of(store.record(self.object_key)["volumes"][0])
         files = [os.path.join(volume.dir, name) for volume in store.volumes for name in store.files(volume)
@@ -85,7 +85,7 @@ class Replicas(LossTest, LockTest):
 
         # The lost version cannot be deleted. It fails the status and holds up a drain, and both name the
         # remedy.
-        self.denied(self.s3.delete(self.object_key, versionId=version))
+        self.assert_denied(self.s3.delete(self.object_key, versionId=version))
         self.assertIn("'larder lost --acknowledge KEY'", store.run_larder("status", exit_status=1).stdout)
         drain_output = store.run_larder("drain", "--wait", "--patience", "1s", holder.address,
                                         exit_status=1).output
@@ -117,7 +117,7 @@ class Replicas(LossTest, LockTest):
             store.run_larder(*command)
         finished = store.run_larder("verify", "--settle", "1ms")
         self.assertIn("1 lost object acknowledged; all is well", finished.stdout)
-        self.denied(self.s3.delete(self.object_key, versionId=version))
+        self.assert_denied(self.s3.delete(self.object_key, versionId=version))
         self.expect(self.s3.get(self.object_key, versionId=version), 503)
 
         # The version returns with its lock.
@@ -264,11 +264,11 @@ class Remnants(LossTest, coding.CodedTest):
 
         # The object can still be recovered.
         self.recover_from_old_disk(store, next(volume for volume in store.volumes if volume is not holder))
-        self.reads(store, "/lost", value)
+        self.assert_reads(store, "/lost", value)
 
     def store_with_quarantined_object(self, offsets):
         """Corrupts both replicas of an object that has block checksums, while no master can repair them."""
-        store = self.store(volumes=2, subvolumes=1)
+        store = self.start_s3_store(volumes=2, subvolumes=1)
         self.value = coding.content("lost", 2 * MIB)
         self.expect(store.put("/lost", self.value), 201)
         store.settle()
@@ -290,7 +290,7 @@ class Remnants(LossTest, coding.CodedTest):
         """The replicas are corrupt in different blocks, so together they still have the complete object."""
         store = self.store_with_quarantined_object([0, MIB])
         self.refusal_to_acknowledge(store, "/lost")
-        self.reads(store, "/lost", self.value)
+        self.assert_reads(store, "/lost", self.value)
 
     def test_the_intact_blocks_stay_readable(self):
         store = self.store_with_quarantined_object([MIB, MIB])

@@ -13,7 +13,7 @@ import os
 
 from coded_recovery import put_back, save
 from coding import files_of
-from corruption import strip
+from corruption import remove_attributes
 from locks import LATE, MODE, UNTIL, versioning
 from rebuilds import RebuildTest
 from s3 import texts
@@ -29,7 +29,7 @@ class CopiedDisks(RebuildTest):
         for volume in volumes:
             for name in store.files(volume):
                 path = os.path.join(volume.dir, name)
-                strip(path)
+                remove_attributes(path)
                 os.utime(path, (os.path.getmtime(path) + later,) * 2)
 
     def restore_on_copied_disks(self, store, backup, status=0):
@@ -55,7 +55,7 @@ class CopiedDisks(RebuildTest):
         larder stores each of these as an empty file. The sidecar records that an object's tags were removed.
         """
         bucket = self.plain_bucket("/plain")
-        self.upload(bucket + "/open")
+        self.begin_multipart(bucket + "/open")
         self.ok(self.s3.put(bucket + "/untagged", b"v", METADATA))
         self.expect(self.s3.delete(bucket + "/untagged", tagging=""), 204)
         self.expect(self.s3.delete(self.bucket + "/marked"), 204)
@@ -66,7 +66,7 @@ class CopiedDisks(RebuildTest):
         self.assertEqual(self.tags("/plain/untagged"), [])
 
     def test_empty_internal_objects_survive_a_rebuild(self):
-        store = self.store(volumes=1)
+        store = self.start_s3_store(volumes=1)
         self.write_empty_internals()
         store.settle()
         self.imitate_cp(store, store.volumes)
@@ -75,7 +75,7 @@ class CopiedDisks(RebuildTest):
 
     def test_an_empty_file_is_listed_but_not_served(self):
         """Without its attributes, an empty object cannot be distinguished from a truncated file."""
-        store = self.store(volumes=1)
+        store = self.start_s3_store(volumes=1)
         bucket = self.plain_bucket("/plain")
         self.ok(self.s3.put(bucket + "/empty", b""))
         self.ok(self.s3.put(bucket + "/full", b"v"))
@@ -89,7 +89,7 @@ class CopiedDisks(RebuildTest):
         self.expect(self.s3.get(bucket + "/empty"), 503)
 
     def test_a_move_keeps_the_attributes_that_have_returned(self):
-        store = self.store(volumes=1)
+        store = self.start_s3_store(volumes=1)
         key = self.plain_bucket("/plain") + "/k"
         self.ok(self.s3.put(key, b"v", METADATA))
         store.settle()
@@ -106,7 +106,7 @@ class CopiedDisks(RebuildTest):
         self.assertEqual(self.tags(key), ["kept"])
 
     def test_a_restore_keeps_the_metadata_in_the_backup(self):
-        store = self.store(volumes=1)
+        store = self.start_s3_store(volumes=1)
         bucket = self.plain_bucket("/plain")
         locked = {**METADATA, MODE: "COMPLIANCE", UNTIL: LATE}
         plain = [bucket + name for name in ("/k", "/empty", "/null")]
@@ -135,7 +135,7 @@ class CopiedDisks(RebuildTest):
         self.verify_remarks(store)
 
     def test_verify_counts_the_replicas_without_attributes(self):
-        store = self.store(volumes=2, replicas=2)
+        store = self.start_s3_store(volumes=2, replicas=2)
         self.put()
         store.settle()
         self.assertEqual(self.verify_remarks(store), [])

@@ -9,10 +9,10 @@ class CopyTimes(S3Test):
         store = self.new_cluster(**with_endpoint("--voltimeout", "60s", volumes=1), start=False)
         self.cluster = store
         self.clock = Clock(store.path("clock"))
-        self.clock.govern(store.master)  # clock.shift() then moves the master's clock.
+        self.clock.apply_to(store.master)  # clock.shift() then moves the master's clock.
         store.volumes[0].start()
         store.start_master()
-        self.enter(store.master)
+        self.use_new_bucket(store.master)
         self.source, self.copy = self.bucket + "/source", self.bucket + "/copy"
         self.ok(self.s3.put(self.source, b"value"))
 

@@ -6,7 +6,7 @@ changes nothing in the index. A tombstone is a file that records a key's deletio
 gone. The janitor is the master's background job that removes leftover files.
 
 rebuild() deletes the index, starts the volumes that are down, and rebuilds. `self.bucket` has object lock,
-and put() and retain() act on its `object_key`. lock_of() returns a version's retention mode, retention date
+and put() and put_retention() act on its `object_key`. lock_of() returns a version's retention mode, retention date
 and legal hold.
 """
 from concurrent.futures import ThreadPoolExecutor
@@ -49,20 +49,20 @@ class FailedWrites(RebuildTest):
 
     @no_stalls
     def test_changes_without_effect(self):
-        store = self.store()
+        store = self.start_s3_store()
         held, tagged = self.bucket + "/held", self.bucket + "/tagged"
         versioned, plain = self.plain_bucket("/versioned"), self.plain_bucket("/plain")
         self.ok(self.s3.put(versioned, versioning("Enabled"), versioning=""))
         self.ok(self.s3.put(held, b"value", {"x-amz-object-lock-legal-hold": "ON"}))
         self.ok(self.s3.put(tagged, b"value", {"x-amz-tagging": "t=kept"}))
         self.put()
-        self.ok(self.retain("COMPLIANCE", EARLY))
+        self.ok(self.put_retention("COMPLIANCE", EARLY))
 
         # Each of these changes reaches one disk, and fails.
         self.fail_on_first_volume(
             store,
             lambda: self.set_hold(held, "OFF"),
-            lambda: self.retain("COMPLIANCE", LATE),
+            lambda: self.put_retention("COMPLIANCE", LATE),
             lambda: self.s3.put(tagged, tagging("failed"), tagging=""),
             lambda: self.s3.put(versioned, versioning("Suspended"), versioning=""),
             lambda: self.s3.put(plain, tagging("failed"), tagging=""))
@@ -70,7 +70,7 @@ class FailedWrites(RebuildTest):
         # Clients then confirm the earlier state. That changes nothing in the index, but must win in a
         # rebuild.
         self.ok(self.set_hold(held, "ON"))
-        self.ok(self.retain("COMPLIANCE", EARLY))
+        self.ok(self.put_retention("COMPLIANCE", EARLY))
         self.ok(self.s3.put(tagged, tagging("kept"), tagging=""))
         self.ok(self.s3.put(versioned, versioning("Enabled"), versioning=""))
         self.expect(self.s3.delete(plain, tagging=""), 204)
@@ -83,7 +83,7 @@ class FailedWrites(RebuildTest):
 
     @no_stalls
     def test_requests_that_remove_nothing(self):
-        store = self.store()
+        store = self.start_s3_store()
         self.put()
         self.fail_on_first_volume(
             store,
@@ -99,7 +99,7 @@ class FailedWrites(RebuildTest):
 
     @no_stalls
     def test_deletes_and_changes_after_failed_puts(self):
-        store = self.store()
+        store = self.start_s3_store()
         plain = self.plain_bucket("/plain")
         missing = [plain + "/s3", plain + "/batch", "/native", "/unlinked", self.bucket + "/native"]
         deleted, held, overwritten = self.bucket + "/deleted", self.bucket + "/held", plain + "/overwritten"
@@ -126,7 +126,7 @@ class FailedWrites(RebuildTest):
         # No tombstone can cover the failed overwrite without covering the object too.
         self.assertIn(b"failed upload", self.soon(lambda: store.request("UNLINK", overwritten), 503).body)
         self.expect(self.s3.put(overwritten, tagging("new"), tagging=""), 503)
-        self.has(overwritten, b"value")
+        self.assert_object(overwritten, b"value")
         self.ok(self.s3.put(overwritten, b"again"))
         self.ok(self.s3.put(overwritten, tagging("new"), tagging=""))
 
@@ -141,23 +141,23 @@ class FailedWrites(RebuildTest):
         self.assertEqual(store.work_left(), [])
 
     def test_a_stalled_upload_is_not_taken_for_a_failed_one(self):
-        store = self.store()
+        store = self.start_s3_store()
         old = self.plain_bucket("/plain") + "/old"
         new = "/plain/new"
         self.ok(self.s3.put(old, b"value"))
-        # held() sends a PUT without its last byte, which is the "r" below.
-        uploads = [self.held(key, b"later") for key in (old, new)]
+        # put_all_but_last_byte() sends a PUT without its last byte, which is the "r" below.
+        uploads = [self.put_all_but_last_byte(key, b"later") for key in (old, new)]
         store.volumes[0].kill()
         self.ok(self.s3.put(old, tagging("t"), tagging=""))
         self.expect(self.s3.delete(new), 204)
         for key, upload in zip((old, new), uploads):
             self.ok(upload.send(b"r").answer())
-            self.has(key, b"later")
+            self.assert_object(key, b"later")
 
     def test_retried_deletions_of_buckets_and_uploads(self):
-        store = self.store(volumes=2, replicas=2)
+        store = self.start_s3_store(volumes=2, replicas=2)
         plain = self.plain_bucket("/plain")
-        upload = self.upload(self.object_key)
+        upload = self.begin_multipart(self.object_key)
         store.settle()
 
         # Both deletions fail while the volumes are down, even when they are repeated.
@@ -182,7 +182,7 @@ class FailedWrites(RebuildTest):
         self.assertEqual(texts(self.read_back(self.bucket, uploads=""), "Upload/Key"), [])
 
     def test_retried_deletes_fail_until_a_volume_has_recorded_them(self):
-        store = self.store(volumes=2, replicas=2)
+        store = self.start_s3_store(volumes=2, replicas=2)
         plain = self.plain_bucket("/plain")
         version = self.put()
         keys = [plain + "/s3", plain + "/null", plain + "/batch", "/native", "/unlinked"]

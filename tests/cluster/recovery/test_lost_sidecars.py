@@ -16,7 +16,7 @@ from access import file_with
 from harness import key_of_path, start_together
 from locks import versioning
 from rebuilds import RebuildTest, tagging
-from s3 import damage, endpoint_of, files_of, text
+from s3 import corrupt_start, endpoint_of, files_of, text
 from s3_stores import ROOT, credentials
 from sessions import policy, statement
 from waiting import wait_for, wait_for_log
@@ -31,9 +31,9 @@ class LostSidecars(RebuildTest):
 
         `self.files` has the paths of the version's sidecar and of the bucket's settings.
         """
-        self.cluster = self.store(volumes=1)
+        self.cluster = self.start_s3_store(volumes=1)
         self.version = self.put()
-        self.ok(self.hold("ON"))
+        self.ok(self.put_legal_hold("ON"))
         self.other = self.plain_bucket("/other")
         self.ok(self.s3.put(self.other, versioning("Enabled"), versioning=""))
         self.ok(self.s3.put(self.other + "/k", b"value"))
@@ -45,7 +45,7 @@ class LostSidecars(RebuildTest):
         """Corrupts the files, and reads each from the volume server, which then finds the corruption."""
         volume = self.cluster.volumes[0]
         for path in paths:
-            damage(path)
+            corrupt_start(path)
             self.cluster.client.request("GET", volume.url + path[len(volume.dir):], follow=False)
 
     def wait_gone(self, paths):
@@ -54,7 +54,7 @@ class LostSidecars(RebuildTest):
     def test_the_scrub_rewrites_them_from_the_index(self):
         contents = list(map(self.read, self.files))
         for path in self.files:
-            damage(path)
+            corrupt_start(path)
         self.cluster.run_larder("scrub", "--wait")
 
         def are_intact():
@@ -81,10 +81,10 @@ class LostSidecars(RebuildTest):
         store.run_larder("verify", exit_status=1)
 
         # Setting the hold and the versioning again makes the store healthy.
-        self.ok(self.hold("ON"))
+        self.ok(self.put_legal_hold("ON"))
         self.is_locked(self.version)
         self.ok(self.s3.put(self.other, versioning("Enabled"), versioning=""))
-        self.has(self.other + "/k", b"value")
+        self.assert_object(self.other + "/k", b"value")
         self.verify(store)
 
     def test_a_rebuild_finds_them_only_in_the_quarantine(self):
@@ -133,7 +133,7 @@ class LostSidecars(RebuildTest):
         # She can read neither the object whose tags are lost, nor its copy.
         self.assertEqual(self.read_back(self.object_key).body, b"value")
         self.assertIn(b"tags were lost", self.expect(ann.get(self.object_key), 403).body)
-        self.ok(self.hold("OFF"))
+        self.ok(self.put_legal_hold("OFF"))
         self.ok(self.s3.put(self.object_key + "-copy", None, {"x-amz-copy-source": self.object_key}))
         self.assertEqual([ann.get(key).status for key in (self.object_key, self.object_key + "-copy")],
                          [403, 403])
@@ -190,7 +190,7 @@ class LostSidecars(RebuildTest):
 class DeletedSidecars(RebuildTest):
     def restore_with_a_leftover(self):
         """The delete is acknowledged before the janitor removes the sidecar or stores its tombstone."""
-        store = self.store(volumes=2, replicas=2)
+        store = self.start_s3_store(volumes=2, replicas=2)
         version = self.put()
         self.ok(self.s3.put(self.object_key, tagging("changed"), tagging=""))
         store.settle()

@@ -8,7 +8,7 @@ restore.
 A Host is a home directory with an environment for commands, and perhaps a store. The policy
 PUBLIC_BUT_PRIVATE lets everyone read the bucket `site`, but denies site/private/ to the access key `app`.
 SETTINGS["site"] has that policy, CORS rules, a quota, and a lifecycle rule that expires tmp/ after 7 days.
-DEMANDS_SSE_C refuses uploads to `sealed` without a client's encryption key, which keyed() supplies.
+DEMANDS_SSE_C refuses uploads to `sealed` without a client's encryption key, which sse_c_headers() supplies.
 """
 import base64
 import datetime
@@ -22,7 +22,7 @@ import time
 
 import kinds
 from access import Secret, file_with
-from client_keys import keyed
+from client_keys import sse_c_headers
 from harness import file_path, free_port
 from kinds import succeeded
 from masters import MastersTest
@@ -276,7 +276,7 @@ class Restore(ServerTest):
     def test_the_copy_stays_paused_until_the_objects_are_back(self):
         configure(self.s3, "sealed", {"policy": DEMANDS_SSE_C})
         for name in "xy":
-            succeeded(self.s3.put("/sealed/" + name, b"secret", keyed()))
+            succeeded(self.s3.put("/sealed/" + name, b"secret", sse_c_headers()))
         self.host.larder("offsite", "setup", self.target, "--nightly")
         succeeded(self.s3.delete("/sealed/x"))
         self.assertIn("no night that old", self.restore("--at", "1d", exit_status=1))
@@ -291,7 +291,7 @@ class Restore(ServerTest):
         # The wrapper makes rclone use a multipart upload, as it does for a large object.
         self.before_rclone("copy", "export RCLONE_S3_UPLOAD_CUTOFF=0")
         self.host.larder("offsite", "restore")
-        self.assertEqual(self.s3.get("/sealed/x", keyed()).body, b"secret")
+        self.assertEqual(self.s3.get("/sealed/x", sse_c_headers()).body, b"secret")
         self.host.larder("offsite", "run", "--once")
 
     def test_a_folder_as_it_was(self):

@@ -72,7 +72,7 @@ class OneDisk(RebuildTest):
         self.assertEqual(self.read_back("/plain/again").body, b"successor")
         self.expect(self.s3.get("/plain/deleted"), 404)
         self.expect(self.s3.get(self.object_key), 503)
-        self.denied(self.s3.delete(self.object_key, versionId=self.locked))
+        self.assert_denied(self.s3.delete(self.object_key, versionId=self.locked))
         self.assertEqual(self.read_back(self.object_key, versionId=self.intact).body, b"value")
         return self.cluster.run_larder("verify", "--settle", "1ms", exit_status=1).stdout
 
@@ -89,7 +89,7 @@ class OneDisk(RebuildTest):
         self.assertIn(md5(b"value"), texts(listing, "Contents/ETag")[1])
 
     def test_a_rebuild_and_a_restore(self):
-        store = self.cluster = self.store(volumes=1, subvolumes=1)
+        store = self.cluster = self.start_s3_store(volumes=1, subvolumes=1)
         backup, _ = self.backup(store)
         self.corrupt_objects()
 
@@ -116,7 +116,7 @@ class OneDisk(RebuildTest):
         self.cluster.start_master()
 
     def test_the_quarantine_of_release_1_5(self):
-        store = self.cluster = self.store(volumes=1, subvolumes=1)
+        store = self.cluster = self.start_s3_store(volumes=1, subvolumes=1)
         self.restart_volume_from(build_release(RELEASE_1_5))
         self.corrupt_objects()
         self.restart_volume_from(BIN)
@@ -124,7 +124,7 @@ class OneDisk(RebuildTest):
         self.check_remembered()
 
     def test_the_quarantine_of_release_1_4(self):
-        store = self.cluster = self.store(volumes=1, subvolumes=1)
+        store = self.cluster = self.start_s3_store(volumes=1, subvolumes=1)
         [volume] = store.volumes
         self.restart_volume_from(build_release(RELEASE_1_4))
         self.corrupt_objects()

@@ -75,7 +75,7 @@ class LostAttributes(MetadataTest):
             self.is_locked(version)
 
     def test_two_of_three_disks_were_copied_without_them(self):
-        store = self.store(volumes=3)
+        store = self.start_s3_store(volumes=3)
 
         def copy_two_disks():
             for volume in store.volumes[:2]:
@@ -89,7 +89,7 @@ class LostAttributes(MetadataTest):
             volume.argv = from_release(earlier, volume.argv)
         start_together(store.volumes)
         store.start_master()
-        self.enter(store.master)
+        self.use_new_bucket(store.master)
         self.check_rebuild_after(store, lambda: copy_without_attributes(store.volumes[0]), LOCKED)
 
     def test_one_replica_has_a_corrupt_attribute(self):
@@ -102,11 +102,11 @@ class LostAttributes(MetadataTest):
                                fields.replace(b"COMPL", b"COMPM")]
                 os.setxattr(path, FIELDS, corruptions[number % len(corruptions)])
 
-        store = self.store(volumes=3)
+        store = self.start_s3_store(volumes=3)
         self.check_rebuild_after(store, spoil)
 
     def test_an_unlinked_key_stays_unlinked(self):
-        store = self.store(volumes=2, replicas=2)
+        store = self.start_s3_store(volumes=2, replicas=2)
         copy, other = store.volumes
         self.expect(store.put("/k", b"value"), 201)
         self.expect(store.request("UNLINK", "/k"), 204)
@@ -144,7 +144,7 @@ class LostAttributes(MetadataTest):
         self.ok(ann.get(key))
 
     def test_lost_tags_do_not_lift_a_deny(self):
-        store = self.store(volumes=1)
+        store = self.start_s3_store(volumes=1)
         self.put({"x-amz-tagging": "t=secret"})
         copy_without_attributes(store.volumes[0])
         self.assert_denied_until_untagged(store, self.object_key, exit_status=1)
@@ -204,7 +204,7 @@ class LostAttributes(MetadataTest):
         self.patiently(lambda: ann.get("/plain/k"), 200)
 
     def test_a_version_whose_lock_is_lost_gets_a_hold(self):
-        store = self.store(volumes=1)
+        store = self.start_s3_store(volumes=1)
         version = self.put(LOCKED)
         before = self.headers(version)["Last-Modified"]
         copy_without_attributes(store.volumes[0])
@@ -222,7 +222,7 @@ class LostAttributes(MetadataTest):
         wait_for("the old replicas are gone", lambda: not store.files(store.volumes[0]))
         self.rebuild(store)
         self.is_locked(version)
-        self.ok(self.hold("OFF", versionId=version))
+        self.ok(self.put_legal_hold("OFF", versionId=version))
         self.expect(self.s3.delete(self.object_key, versionId=version), 204)
 
 
@@ -234,10 +234,10 @@ class Times(MetadataTest):
         behind, ahead = Clock(store.path("behind")), Clock(store.path("ahead"))
         behind.shift(-600)
         ahead.shift(600)
-        behind.govern(store.volumes[0])
+        behind.apply_to(store.volumes[0])
         store.volumes[0].start()
         store.start_master()
-        self.enter(store.master)
+        self.use_new_bucket(store.master)
 
         # Objects are written in every way.
         self.put()
@@ -250,7 +250,7 @@ class Times(MetadataTest):
 
         # They move to the second volume, and the index is rebuilt.
         target = store.new_volume(start=False)
-        ahead.govern(target)
+        ahead.apply_to(target)
         target.start()
         store.run_larder("add-volume", store.names()[1])
         store.run_larder("drain", store.names()[0])
@@ -263,7 +263,7 @@ class Times(MetadataTest):
         store = self.new_cluster(volumes=1, nginx=True, start=False)
         clock = Clock(store.path("clock"))
         clock.shift(-600)
-        clock.govern(store.master)
+        clock.apply_to(store.master)
         start_together(store.volumes)
         store.start_master()
         self.expect(store.put("/k", b"value"), 201)
@@ -273,12 +273,12 @@ class Times(MetadataTest):
         self.assertEqual(found["last-modified"], expected["last-modified"])
 
     def test_a_clock_that_is_far_ahead_during_a_rebuild_is_not_trusted(self):
-        store = self.store(volumes=1)
+        store = self.start_s3_store(volumes=1)
         self.put()
         self.lose_index(store)
         clock = Clock(store.path("clock"))
         clock.shift(5 * YEAR)
-        clock.govern(*store.servers())
+        clock.apply_to(*store.servers())
         store.volumes[0].stop()
         store.volumes[0].start()
         run_larder("rebuild", "--db", store.path("index"), "--replicas", "1", "--subvolumes", "2",
@@ -292,7 +292,7 @@ class CompleteEntries(MetadataTest):
     """The new index has each object's metadata itself, so listings work while the volume is stopped."""
 
     def test_a_rebuilt_index_lists_without_the_volumes(self):
-        store = self.store(volumes=1)
+        store = self.start_s3_store(volumes=1)
         self.put(LOCKED)
         self.put()
         expected = self.times(store)
@@ -302,7 +302,7 @@ class CompleteEntries(MetadataTest):
         self.assertNotIn("event=settings-read", store.master.log_text())
 
     def test_a_restore_writes_complete_entries_and_reports_a_lost_lock(self):
-        store = self.store(volumes=1)
+        store = self.start_s3_store(volumes=1)
         backup, _ = self.backup(store)
         version = self.put(LOCKED)
         expected = self.times(store)

@@ -4,8 +4,8 @@ The command prepares a temporary file, announces it to the master, and gives it 
 master locks the key for five seconds after the announcement, so that a DELETE cannot miss the file. The tests
 use strace to kill, stop or delay the command in a system call.
 
-one_replica() starts a store with a single volume. upload() stores random objects and notes them in
-`self.values`, and forget() deletes an object and its note. is_intact() and survives_a_rebuild() read all
+one_replica() starts a store with a single volume. put_random_objects() stores random objects and notes them in
+`self.values`, and delete_and_wait() deletes an object and its note. is_intact() and survives_a_rebuild() read all
 noted objects back, and the arguments of survives_a_rebuild() are keys that must stay absent.
 
 recovers(STATUS, ...) runs `larder recover`, expects that exit status, and returns the output. Except in a dry
@@ -29,7 +29,7 @@ from waiting import LIMIT, wait_for
 class Killed(OldDiskTest):
     def store_that_has_lost(self, *keys):
         store = self.one_replica()
-        self.upload(*keys)
+        self.put_random_objects(*keys)
         self.wait_for_owners()
         self.old = self.give_up(store.volumes[0])
         return store
@@ -82,18 +82,18 @@ class Killed(OldDiskTest):
                     wait_for("the file has its name", lambda key=key: files_of(store, key))
                     self.kill(process)
             # After the loop, `key` is the "deleted" one.
-            self.forget(key)
+            self.delete_and_wait(key)
             self.assertEqual(files_of(store, key), [])
 
         # A complete run then recovers the other objects.
-        self.erase(self.recovers(0, self.old))
+        self.erase(self.run_recover(0, self.old))
         self.survives_a_rebuild(*("/deleted-" + step for step in steps))
 
     def test_between_an_unknown_record_and_its_file(self):
         """The command is killed after it has given the rebuilt index the object's record, but before the file
         has its name. A second run finishes the job without --all-unknown."""
         store = self.one_replica()
-        self.upload("/key")
+        self.put_random_objects("/key")
         old = self.copy_of(store.volumes[0])
         os.unlink(store.volumes[0].dir + file_path("/key"))
         self.rebuild(store)
@@ -101,7 +101,7 @@ class Killed(OldDiskTest):
         process = self.start_recover(old, "linkat", "signal=KILL", ["--all-unknown"])
         self.assertEqual(process.wait(LIMIT), -signal.SIGKILL)
         self.assertEqual(files_of(store, "/key"), [])
-        self.erase(self.recovers(0, old))
+        self.erase(self.run_recover(0, old))
         self.survives_a_rebuild()
 
     def test_a_deletion_overtakes_the_copy(self):
@@ -110,7 +110,7 @@ class Killed(OldDiskTest):
         process = self.start_recover(self.old_disk_with("/key"), "utimensat", "signal=STOP")
         trace = pathlib.Path(store.path("trace"))
         wait_for("the command has stopped", lambda: trace.exists() and "stopped by" in trace.read_text())
-        self.forget("/key")
+        self.delete_and_wait("/key")
         os.killpg(process.pid, signal.SIGCONT)
         self.kill_after_line(process, "does not confirm")
         self.assertEqual(files_of(store, "/key"), [])
@@ -121,7 +121,7 @@ class Killed(OldDiskTest):
         process = self.start_recover(self.old_disk_with("/key"), "linkat", "delay_enter=8s:when=1")
         # The master notes an announced file as garbage, so that a deletion removes it.
         wait_for("the file is announced", lambda: store.record("/key").get("garbage"))
-        self.forget("/key")
+        self.delete_and_wait("/key")
         self.kill_after_line(process, "Waiting")
         self.assertEqual(files_of(store, "/key"), [])
 

@@ -5,8 +5,8 @@ returns only with --all-unknown, or with --unknown KEY. wait_for_owners() waits 
 owner file, which records how far the index had got. The command needs that to prove that an object was
 deleted later.
 
-one_replica() starts a store with a single volume. upload() stores random objects and notes them in
-`self.values`, and forget() deletes an object and its note. is_intact() and survives_a_rebuild() read all
+one_replica() starts a store with a single volume. put_random_objects() stores random objects and notes them in
+`self.values`, and delete_and_wait() deletes an object and its note. is_intact() and survives_a_rebuild() read all
 noted objects back, and the arguments of survives_a_rebuild() are keys that must stay absent.
 
 recovers(STATUS, ...) runs `larder recover`, expects that exit status, and returns the output. Except in a dry
@@ -15,7 +15,7 @@ names.
 
 `self.bucket` has object lock. put() stores a version of `self.object_key` in it and returns the version's ID,
 and is_locked() asserts that a version is intact and cannot be deleted. A sidecar is an internal object that
-holds later changes to a version's tags, lock and ACL. keyed() returns the headers for encryption with a
+holds later changes to a version's tags, lock and ACL. sse_c_headers() returns the headers for encryption with a
 client's key (SSE-C).
 """
 import json
@@ -27,7 +27,7 @@ from unittest import mock
 
 import procedures
 from access import Secret, file_with
-from client_keys import keyed
+from client_keys import sse_c_headers
 from coding import files_of
 from corruption import flip_in_file
 from harness import fetch, file_path
@@ -80,10 +80,10 @@ class UnknownTest(OldDiskTest):
 
 class Objects(UnknownTest):
     def put_encrypted_parts(self, key, parts):
-        upload = text(self.ok(self.s3.post(key, None, keyed(), uploads="")), "UploadId")
+        upload = text(self.ok(self.s3.post(key, None, sse_c_headers(), uploads="")), "UploadId")
         listed = ""
         for number, part in enumerate(parts, 1):
-            response = self.ok(self.s3.put(key, part, keyed(), uploadId=upload, partNumber=number))
+            response = self.ok(self.s3.put(key, part, sse_c_headers(), uploadId=upload, partNumber=number))
             etag = response.headers["etag"]
             listed += f"<Part><PartNumber>{number}</PartNumber><ETag>{etag}</ETag></Part>"
         self.ok(self.s3.post(key, f"<CompleteMultipartUpload>{listed}</CompleteMultipartUpload>".encode(),
@@ -98,18 +98,18 @@ class Objects(UnknownTest):
         # The plain bucket gets objects of many kinds.
         sent = {"/plain/headers": HEADERS, "/plain/" + "long" * 200: HEADERS, "/plain/???": {},
                 "/plain/packed": {"content-type": "a/b", "x-amz-checksum-crc32": "HXdYNA=="}}
-        for key, fields in {**sent, "/plain/secret": keyed(), "/plain/unlinked": {}}.items():
+        for key, fields in {**sent, "/plain/secret": sse_c_headers(), "/plain/unlinked": {}}.items():
             self.ok(self.s3.put(key, b"value", fields))
         self.ok(self.s3.put("/plain/folder/", b""))
         self.ok(self.s3.put("/plain/headers", tagging("later"), tagging=""))
         self.put_encrypted_parts("/plain/parts", [os.urandom(5 << 20), b"end"])
         self.expect(store.request("UNLINK", "/plain/unlinked"), 204)
         reads = {**dict.fromkeys([*sent, "/plain/folder/"]),
-                 "/plain/secret": keyed(), "/plain/parts": keyed()}
+                 "/plain/secret": sse_c_headers(), "/plain/parts": sse_c_headers()}
 
         # The locked bucket gets a retained version, a held version and a delete marker.
         retained, held = self.put({MODE: "COMPLIANCE", UNTIL: LATE}), self.put()
-        self.ok(self.hold("ON"))
+        self.ok(self.put_legal_hold("ON"))
         self.expect(self.s3.delete(self.object_key), 204)
 
         def everything():
@@ -122,12 +122,12 @@ class Objects(UnknownTest):
         files = snapshot(old)
 
         # Nothing returns without --all-unknown, or in a dry run.
-        self.assertIn("--all-unknown", self.recovers(1, old))
-        self.assertRegex(self.recovers(0, "--dry-run", "--all-unknown", old), "found +/plain/secret")
-        self.expect(self.s3.get("/plain/secret", keyed()), 404)
+        self.assertIn("--all-unknown", self.run_recover(1, old))
+        self.assertRegex(self.run_recover(0, "--dry-run", "--all-unknown", old), "found +/plain/secret")
+        self.expect(self.s3.get("/plain/secret", sse_c_headers()), 404)
 
         # With it, everything returns, and the old disk is unchanged.
-        report = self.recovers(0, "--all-unknown", old)
+        report = self.run_recover(0, "--all-unknown", old)
         self.assertIn("deleted objects may return", report)
         self.assertRegex(report, r"Recovered 11 objects \(counting each version.*\) and \d+ internal records")
         self.assertNotRegex(report, "(?m)^public")
@@ -145,16 +145,16 @@ class Objects(UnknownTest):
     def test_only_named_and_intact_objects_return(self):
         store = self.one_replica()
         keys = "/a,b", "/unwanted", "/flipped", "/bare", "/rewritten", "/c/a, b%é10 "
-        self.upload(*keys)
+        self.put_random_objects(*keys)
         old = self.rebuild_without(*keys) + "/" + store.volumes[0].name
-        self.upload("/rewritten")
+        self.put_random_objects("/rewritten")
         flip_in_file(old + file_path("/flipped"), 7)
         # This attribute has the object's MD5, size and time.
         os.removexattr(old + file_path("/bare"), "user.larder.info")
 
         # Keys can be named in several spellings. Only the first two of these can return.
         names = "a,b", "s3://c/a, b%é10 ", "%66lipped", "bare", "/rewritten", "/never"
-        report = self.recovers(1, *("--unknown=" + name for name in names), old)
+        report = self.run_recover(1, *("--unknown=" + name for name in names), old)
         self.assertIn("Recovered 2 objects.", report)
         for line in ("/flipped: the file is corrupt", "/bare: no attribute", "/never: no unknown object",
                      "/rewritten: the store has another file"):
@@ -168,7 +168,7 @@ class Objects(UnknownTest):
 
     def test_an_object_that_a_client_has_created_again(self):
         store = self.one_replica()
-        self.upload("/state", "/written-twice", "/same")
+        self.put_random_objects("/state", "/written-twice", "/same")
         old = self.rebuild_without(*self.values)
         for key in "/state", "/written-twice", "/written-twice":
             self.soon(lambda key=key: store.put(key, b"{}"), 201, 204)
@@ -176,37 +176,37 @@ class Objects(UnknownTest):
         store.settle()
 
         # Both commands name the keys whose content differs, and neither replaces the later object.
-        for report in self.recovers(1, old), self.verify_old_disk(old, exit_status=1).stdout:
+        for report in self.run_recover(1, old), self.verify_old_disk(old, exit_status=1).stdout:
             named = re.findall(r"(?m)^unknown +(\S+) .*a later object", report)
             self.assertEqual(named, ["/state", "/written-twice"])
-        self.assertIn("first rename", self.recovers(1, "--all-unknown", old))
+        self.assertIn("first rename", self.run_recover(1, "--all-unknown", old))
         self.assertEqual(store.get("/state").body, b"{}")
 
         # After the later objects have been renamed, the old ones return.
         for key in named:
             store.run_larder("mv", key, key + ".later")
         store.settle()
-        self.erase(self.recovers(0, "--all-unknown", old))
+        self.erase(self.run_recover(0, "--all-unknown", old))
         self.is_intact()
 
     def test_an_old_file_without_an_md5_is_read(self):
         """Both keys are written again. Only the content can show that /same is identical, and /other is
         not."""
         store = self.one_replica()
-        self.upload("/same", "/other")
+        self.put_random_objects("/same", "/other")
         old = self.rebuild_without(*self.values) + "/" + store.volumes[0].name
         for key in self.values:
             os.removexattr(old + file_path(key), "user.larder.info")
             self.soon(lambda key=key: store.put(key, self.values["/same"]), 201)
 
-        self.assertEqual(re.findall(r"(?m)^unknown +(\S+)", self.recovers(1, old)), ["/other"])
+        self.assertEqual(re.findall(r"(?m)^unknown +(\S+)", self.run_recover(1, old)), ["/other"])
 
     def test_public_acls_are_named(self):
         secret = Secret().options
         self.enterContext(mock.patch.dict(os.environ, LARDER_SECRET_FILE=secret[1]))
-        store = self.cluster = self.store("--credentials", file_with("root secret admin\n"),
-                                          *secret, volumes=1, subvolumes=1, volume_options=secret,
-                                          account=("root", "secret"))
+        store = self.cluster = self.start_s3_store("--credentials", file_with("root secret admin\n"),
+                                                   *secret, volumes=1, subvolumes=1, volume_options=secret,
+                                                   account=("root", "secret"))
         self.plain_bucket("/pln")
         public = {"x-amz-acl": "public-read"}
         nobody = endpoint_of(store.master)
@@ -232,7 +232,7 @@ class Objects(UnknownTest):
         store.run_larder("bucket", "pln", "--public", "off")
 
         # The recovery names each object that becomes public again.
-        report = self.recovers(0, "--all-unknown", old)
+        report = self.run_recover(0, "--all-unknown", old)
         self.assertRegex(report, "warning: .*ACL")
         advice = dict(re.findall(r"(?m)^public +(\S+): .*'larder (.*)'", report))
         self.assertEqual(sorted(advice), shared)
@@ -244,37 +244,37 @@ class Objects(UnknownTest):
         store.run_larder(*command.split())
         for key in *shared, "/pln/closed":
             self.expect(nobody.get(key), 403)
-            self.has(key, b"value")
+            self.assert_object(key, b"value")
 
     def test_fragments_need_enough_disks(self):
-        store = self.begin()  # A coded object has a fragment on each of three volumes, and needs two.
+        store = self.start_store()  # A coded object has a fragment on each of three volumes, and needs two.
         keys = "/coded", "/" + "long" * 100
         self.write_coded(*keys)
         old = self.rebuild_without(*keys)
         first, second, _ = (f"{old}/{volume.name}" for volume in store.volumes)
 
-        self.assertIn("too few of its fragments", self.recovers(1, "--all-unknown", first))
+        self.assertIn("too few of its fragments", self.run_recover(1, "--all-unknown", first))
         self.expect(store.get("/coded"), 404)
-        self.erase(self.recovers(0, "--all-unknown", first, second))
+        self.erase(self.run_recover(0, "--all-unknown", first, second))
         self.survives_a_rebuild()
 
     def test_a_disk_with_the_only_headers_is_kept(self):
         store = self.one_replica("--client-keys")
         key = self.plain_bucket("/plain") + "/secret"
-        self.ok(self.s3.put(key, b"value", keyed()))
+        self.ok(self.s3.put(key, b"value", sse_c_headers()))
 
         # A client stores the same bytes again, but without the headers that decrypt them.
-        before = self.client_view(key, keyed())
+        before = self.client_view(key, sse_c_headers())
         ciphertext = pathlib.Path(files_of(store, key)[0].path).read_bytes()
         old = self.rebuild_without(key)
         self.soon(lambda: store.put(key, ciphertext), 201)
-        self.assertIn("lacks some of its headers", self.recovers(1, old))
+        self.assertIn("lacks some of its headers", self.run_recover(1, old))
 
         # Once that object has been deleted, the original returns.
         self.values[key] = ciphertext
-        self.forget(key)
-        self.erase(self.recovers(0, "--unknown", key, old))
-        self.assertEqual(self.client_view(key, keyed()), before)
+        self.delete_and_wait(key)
+        self.erase(self.run_recover(0, "--unknown", key, old))
+        self.assertEqual(self.client_view(key, sse_c_headers()), before)
 
     def test_a_file_in_doubt(self):
         store = self.one_replica()
@@ -285,7 +285,7 @@ class Objects(UnknownTest):
 
         # The file of an earlier object appears beside the one that is served.
         old = self.copy_of(store.volumes[0])
-        self.upload(key)
+        self.put_random_objects(key)
         wait_for("the first file is gone", lambda: len(files_of(store, key)) == 1)
         store.catch_up()
         os.renames(old + path, store.volumes[0].dir + path)
@@ -338,13 +338,13 @@ class Versions(UnknownTest):
         old = self.rebuild_without(*keys)
         flip_in_file(f"{old}/{self.cluster.volumes[0].name}{file_path(corrupt)}.{newest}", 1)
         self.patiently(lambda: self.s3.delete(hidden), 204)
-        self.assertIn("a newer version was skipped", self.recovers(1, "--all-unknown", old))
-        self.has(suspended, b"null")
+        self.assertIn("a newer version was skipped", self.run_recover(1, "--all-unknown", old))
+        self.assert_object(suspended, b"null")
         self.expect(self.s3.get(hidden), 404)
         self.expect(self.s3.get(corrupt), 404)
 
         # The older version of that key returns only if the key is named.
-        self.recovers(1, "--unknown", corrupt, old)
+        self.run_recover(1, "--unknown", corrupt, old)
         # Only the corrupt version, which was first in the listing, is missing.
         self.assertEqual(texts(self.read_back(bucket, versions=""), "Version/VersionId"), before[1:])
 
@@ -355,10 +355,10 @@ class Versions(UnknownTest):
         old = self.copy_of(store.volumes[0])
         os.unlink(f"{store.volumes[0].dir}{file_path(self.object_key)}.{version}")
         self.rebuild(store)
-        self.assertIn("delete the key again", self.recovers(1, "--all-unknown", old))
+        self.assertIn("delete the key again", self.run_recover(1, "--all-unknown", old))
 
         self.expect(self.s3.delete(self.object_key), 204)
-        self.erase(self.recovers(0, "--all-unknown", old))
+        self.erase(self.run_recover(0, "--all-unknown", old))
         self.expect(self.s3.get(self.object_key), 404)
         self.assertEqual(self.client_view(self.object_key, versionId=version)[0], b"value")
 
@@ -370,20 +370,20 @@ class Versions(UnknownTest):
         os.unlink(f"{store.volumes[0].dir}{file_path(self.object_key)}.{version}")
         self.rebuild(store)
 
-        advice = self.recovers(1, "--all-unknown", old)
+        advice = self.run_recover(1, "--all-unknown", old)
         delete, undo = re.findall(r"'larder (\w+) KEY'", advice)
         store.run_larder(delete, self.object_key)
-        self.erase(self.recovers(0, "--all-unknown", old))
+        self.erase(self.run_recover(0, "--all-unknown", old))
         store.run_larder(undo, self.object_key)
         self.assertEqual(self.client_view(self.object_key)[0], b"value")
 
     def test_a_lock_returns_to_its_version(self):
         self.one_replica()
         version = self.put()
-        self.ok(self.hold("ON"))
+        self.ok(self.put_legal_hold("ON"))
         old = self.rebuild_without(*self.sidecar_keys())
-        self.assertIn("tags, lock or ACL", self.recovers(1, old))
-        self.erase(self.recovers(0, "--unknown", self.object_key, old))
+        self.assertIn("tags, lock or ACL", self.run_recover(1, old))
+        self.erase(self.run_recover(0, "--unknown", self.object_key, old))
         self.is_locked(version)
 
     def test_a_sidecar_cannot_lift_a_compliance_lock(self):
@@ -401,21 +401,21 @@ class Versions(UnknownTest):
     def test_later_tags_do_not_hide_a_lost_lock(self):
         self.one_replica()
         version = self.put({MODE: "GOVERNANCE", UNTIL: LATE, "x-amz-tagging": "t=first"})
-        self.ok(self.hold("ON"))
+        self.ok(self.put_legal_hold("ON"))
         old = self.rebuild_without(*self.sidecar_keys())
         self.patiently(lambda: self.s3.put(self.object_key, tagging("later"), tagging=""), 200)
 
         # The report shows what the old disk has, so that the administrator can set it again.
-        report = self.recovers(1, old)
+        report = self.run_recover(1, old)
         self.assertRegex(report, f"weaker lock.*\n +key: {self.object_key}\n +version ID: {version}\n"
                          f" +retention: GOVERNANCE until {LATE}\n +legal hold: ON\n +tags: t=first\n")
         self.assertNotIn("--all-unknown", report)
 
-        self.ok(self.hold("ON", versionId=version))
-        self.assertIn("lacks its tags", self.recovers(1, old))
+        self.ok(self.put_legal_hold("ON", versionId=version))
+        self.assertIn("lacks its tags", self.run_recover(1, old))
 
         self.ok(self.s3.put(self.object_key, tagging("first"), tagging=""))
-        self.erase(self.recovers(0, old))
+        self.erase(self.run_recover(0, old))
         self.assertEqual(self.tags(self.object_key), ["first"])
         self.is_locked(version, {"x-amz-bypass-governance-retention": "true"})
 
@@ -424,11 +424,11 @@ class Versions(UnknownTest):
         self.put()
         self.ok(self.s3.put(self.object_key, tagging("lost"), tagging=""))
         old = self.rebuild_without(*self.sidecar_keys())
-        self.patiently(lambda: self.hold("ON"), 200)
-        self.assertIn("lacks its tags", self.recovers(1, old))
+        self.patiently(lambda: self.put_legal_hold("ON"), 200)
+        self.assertIn("lacks its tags", self.run_recover(1, old))
 
         self.ok(self.s3.put(self.object_key, tagging("lost"), tagging=""))
-        self.recovers(0, old)
+        self.run_recover(0, old)
 
     def test_tags_that_do_not_fit_into_attributes(self):
         def set_large_tags(letter):
@@ -439,39 +439,39 @@ class Versions(UnknownTest):
 
         store = self.one_replica()
         self.put()
-        self.ok(self.hold("ON"))
+        self.ok(self.put_legal_hold("ON"))
         only_held = self.copy_of(store.volumes[0])
         set_large_tags("ä")
         tagged = self.rebuild_without()  # No object is lost.
-        self.recovers(0, only_held)
+        self.run_recover(0, only_held)
 
         # The disk is needed as long as the store has other tags.
         set_large_tags("ö")
-        self.assertIn("lacks its tags", self.recovers(1, tagged))
+        self.assertIn("lacks its tags", self.run_recover(1, tagged))
         set_large_tags("ä")
-        self.recovers(0, tagged)
+        self.run_recover(0, tagged)
 
     def test_a_corrupt_sidecar_still_locks_and_a_replaced_one_stays_out(self):
         store = self.one_replica()
         version = self.put()
         replaced = self.plain_bucket("/plain") + "/k"
-        self.ok(self.hold("ON"))
-        self.upload(replaced)
+        self.ok(self.put_legal_hold("ON"))
+        self.put_random_objects(replaced)
         self.ok(self.s3.put(replaced, tagging("earlier"), tagging=""))
         old = self.rebuild_without(self.object_key, replaced)
-        self.upload(replaced)
+        self.put_random_objects(replaced)
         for key, path in self.keys_in(f"{old}/{store.volumes[0].name}"):
             if self.object_key + "\1" in key:
                 flip_in_file(str(path), 1)
 
-        self.assertRegex(self.recovers(1, "--all-unknown", old), f"unknown +{replaced} .*a later object")
+        self.assertRegex(self.run_recover(1, "--all-unknown", old), f"unknown +{replaced} .*a later object")
         self.assertEqual(self.tags(replaced), [])
 
         # The administrator does not need the earlier object.
         for key, path in list(self.keys_in(f"{old}/{store.volumes[0].name}")):
             if replaced in key:
                 path.unlink()
-        self.erase(self.recovers(0, "--all-unknown", old))
+        self.erase(self.run_recover(0, "--all-unknown", old))
         self.survives_a_rebuild()
         self.is_locked(version)
         self.assertEqual(self.tags(replaced), [])
@@ -481,21 +481,21 @@ class Versions(UnknownTest):
         version = self.put({HOLD: "ON"})
         self.expect(self.s3.put(self.bucket, tagging("bucket"), tagging=""), 200, 204)
         old = self.rebuild_without(self.object_key, "/admin/s3/c" + self.bucket, "/admin/s3/b" + self.bucket)
-        self.assertRegex(self.recovers(1, "--all-unknown", old),
+        self.assertRegex(self.run_recover(1, "--all-unknown", old),
                          "(?s)settings never return.*has no versioning")
         self.expect(self.s3.get(self.object_key), 404)
 
         # With versioning and object lock set again, the bucket's tags are still missing.
         self.ok(self.s3.put(self.bucket, versioning("Enabled"), versioning=""))
         self.ok(self.s3.put(self.bucket, configuration(), object_lock=""))
-        self.assertIn("changed the bucket's tagging, in", self.recovers(1, "--all-unknown", old))
-        self.assertNotIn("--all-unknown", self.recovers(1, old))
+        self.assertIn("changed the bucket's tagging, in", self.run_recover(1, "--all-unknown", old))
+        self.assertNotIn("--all-unknown", self.run_recover(1, old))
         self.assertIn("changed the bucket's tagging, in", self.verify_old_disk(old, exit_status=1).stdout)
 
         # With the tags too, the old disk may be erased.
         self.expect(self.s3.put(self.bucket, tagging("bucket"), tagging=""), 200, 204)
         self.verify_old_disk(old)
-        self.erase(self.recovers(0, "--all-unknown", old))
+        self.erase(self.run_recover(0, "--all-unknown", old))
         self.is_locked(version)
 
 
@@ -503,9 +503,9 @@ class Quarantine(UnknownTest):
     def test_the_last_trace_of_an_object_or_a_lock_is_kept(self):
         store = self.one_replica()
         volume, corrupt = store.volumes[0], "/" + "long" * 100
-        self.upload(corrupt, "/deleted", "/rewritten")
+        self.put_random_objects(corrupt, "/deleted", "/rewritten")
         self.put()
-        self.ok(self.hold("ON"))
+        self.ok(self.put_legal_hold("ON"))
         store.catch_up()
 
         def quarantine(is_chosen):
@@ -517,7 +517,7 @@ class Quarantine(UnknownTest):
 
         # The objects and the sidecar go into the quarantine, which then exists only on the old disk.
         quarantine(lambda key: key in self.values)
-        self.forget("/deleted")
+        self.delete_and_wait("/deleted")
         self.lose_index(store)  # A running master would write the sidecar again.
         quarantine(lambda key: "\1" in key)
         old = self.copy_of(volume)
@@ -526,11 +526,11 @@ class Quarantine(UnknownTest):
         dict(self.keys_in(volume.dir))[self.object_key].unlink()
         store.run_larder(*self.rebuild_options(), "--replicas", "1")
         store.start_master()
-        self.upload("/rewritten")
+        self.put_random_objects("/rewritten")
         self.assertRegex(self.verify_old_disk(old, exit_status=1).stdout, f"unknown +{corrupt} .*quarantine")
 
         # The command names what only the quarantine shows, and does not revive the version without its lock.
-        report = self.recovers(1, "--all-unknown", old)
+        report = self.run_recover(1, "--all-unknown", old)
         self.assertRegex(report, f"unknown +{corrupt} .*quarantine")
         self.assertRegex(report, "unknown +/rewritten .*quarantine")  # Its writer found the key missing.
         self.assertNotIn("/deleted", report)
@@ -540,8 +540,8 @@ class Quarantine(UnknownTest):
 
         # Once the quarantine has been moved out, the version returns.
         os.rename(old + "/.larder/quarantine", store.path("saved"))
-        self.erase(self.recovers(0, "--all-unknown", old))
-        self.has(self.object_key, b"value")
+        self.erase(self.run_recover(0, "--all-unknown", old))
+        self.assert_object(self.object_key, b"value")
 
 
 class Deletions(UnknownTest):
@@ -563,17 +563,17 @@ class Deletions(UnknownTest):
 
     def test_only_an_unbroken_history_proves_a_deletion(self):
         store = self.one_replica()
-        self.upload("/deleted", "/kept")
+        self.put_random_objects("/deleted", "/kept")
         self.wait_for_owners()
         old, spare = self.copy_of(store.volumes[0]), self.copy_of(store.volumes[0], "spare")
-        self.forget("/deleted")
-        self.erase(self.recovers(0, "--all-unknown", old))
+        self.delete_and_wait("/deleted")
+        self.erase(self.run_recover(0, "--all-unknown", old))
 
         # After --adopt or a rebuild, the index can no longer prove the deletion.
         store.run_larder("verify", "--repair", "--adopt")
-        self.assertRegex(self.recovers(1, spare), "unknown +/deleted")
+        self.assertRegex(self.run_recover(1, spare), "unknown +/deleted")
         self.survives_a_rebuild("/deleted")
-        self.assertRegex(self.recovers(1, spare), "unknown +/deleted")
+        self.assertRegex(self.run_recover(1, spare), "unknown +/deleted")
 
     def test_a_rollback_is_no_deletion(self):
         store = self.one_replica()
@@ -594,16 +594,16 @@ class Deletions(UnknownTest):
 
         # The disk and the index go back to a snapshot from before the upload.
         while_stopped(lambda directory: shutil.copytree(directory, directory + ".snapshot"))
-        self.upload("/later")
+        self.put_random_objects("/later")
         while_stopped(roll_back)
-        self.assertRegex(self.recovers(1, volume.dir + ".old"), "unknown +/later")
+        self.assertRegex(self.run_recover(1, volume.dir + ".old"), "unknown +/later")
 
 
 class PendingMd5(UnknownTest, LateTest):
-    """pending() stores a multipart object with the content WHOLE. Its MD5 is not computed while the upload
+    """put_with_pending_md5() stores a multipart object with the content WHOLE. Its MD5 is not computed while the upload
     from postpone_md5s() is open, so only the digest of its block checksums can verify its file."""
 
-    upload = S3Test.upload  # pending() needs the method that begins a multipart upload.
+    upload = S3Test.upload  # put_with_pending_md5() needs the method that begins a multipart upload.
 
     def old_disk_with(self, key, name):
         """Copies only the object, because the store is still removing its parts."""
@@ -617,15 +617,15 @@ class PendingMd5(UnknownTest, LateTest):
         store = self.one_replica()
         self.bucket = self.plain_bucket("/plain")
         unfinished = self.postpone_md5s(store)
-        key = self.pending(store)
+        key = self.put_with_pending_md5(store)
         bad, good = self.old_disk_with(key, "bad"), self.old_disk_with(key, "good")
         flip_in_file(bad + file_path(key), 7)
         unfinished.close()
-        self.values[key] = WHOLE  # forget() expects the key here.
-        self.forget(key)
+        self.values[key] = WHOLE  # delete_and_wait() expects the key here.
+        self.delete_and_wait(key)
 
-        self.assertIn("the file is corrupt", self.recovers(1, "--all-unknown", bad))
-        self.erase(self.recovers(0, "--all-unknown", good))
+        self.assertIn("the file is corrupt", self.run_recover(1, "--all-unknown", bad))
+        self.erase(self.run_recover(0, "--all-unknown", good))
         self.values[key] = WHOLE
         self.survives_a_rebuild()
 
@@ -633,33 +633,33 @@ class PendingMd5(UnknownTest, LateTest):
         store = self.one_replica()
         self.bucket = self.plain_bucket("/plain")
         unfinished = self.postpone_md5s(store)
-        key = self.pending(store)
+        key = self.put_with_pending_md5(store)
         bad, good = self.old_disk_with(key, "bad"), self.old_disk_with(key, "good")
         flip_in_file(bad + file_path(key), 7)
         os.unlink(files_of(store, key)[0].path)
         unfinished.close()
 
-        report = self.recovers(0, bad, good)
+        report = self.run_recover(0, bad, good)
 
         self.assertIn("Recovered 1 object", report)
-        self.reads(store, key, WHOLE)
+        self.assert_reads(store, key, WHOLE)
 
 
 class Followers(UnknownTest, MastersTest):
     def test_the_command_may_ask_a_follower(self):
         store = self.cluster = self.new_masters(masters=2)
         self.values = {}
-        self.upload("/key")
+        self.put_random_objects("/key")
         self.wait_for_owners()
         old = self.copy_of(store.volumes[0])
         value = self.values["/key"]
-        self.forget("/key")
+        self.delete_and_wait("/key")
         (follower,) = store.followers()
-        self.assertIn("were deleted", self.recovers(0, "-m", follower.url, old))
+        self.assertIn("were deleted", self.run_recover(0, "-m", follower.url, old))
 
         # Without its owner file, the disk cannot show that the object was deleted.
         os.unlink(old + "/.larder/owner")
-        self.erase(self.recovers(0, "-m", follower.url, "--unknown", "key", old))
+        self.erase(self.run_recover(0, "-m", follower.url, "--unknown", "key", old))
         self.assertEqual(self.expect(store.get_at(follower, "/key"), 200).body, value)
         self.assertEqual(len(files_of(store, "/key")), 3)
         self.wait_same(store)
@@ -669,27 +669,27 @@ class Shards(UnknownTest, ShardsTest):
     def test_each_shard_takes_its_objects(self):
         store = self.cluster = self.new_store(shards=2, volumes=1)
         self.values = {}
-        self.upload(*("/k%d" % i for i in range(12)))
+        self.put_random_objects(*("/k%d" % i for i in range(12)))
         self.wait_for_owners()
         old = self.copy_of(store.volumes[0])
         values = dict(self.values)
         for key in values:
-            self.forget(key)
-        self.assertIn("12 files of objects that were deleted", self.recovers(0, old))
+            self.delete_and_wait(key)
+        self.assertIn("12 files of objects that were deleted", self.run_recover(0, old))
 
         # Without the second shard's owner file, the deletions can no longer be proven.
         for owner in pathlib.Path(old).rglob("owner.2"):
             owner.unlink()
-        self.erase(self.recovers(0, "--all-unknown", old))
+        self.erase(self.run_recover(0, "--all-unknown", old))
         self.values = values
         self.is_intact()
 
     def test_a_shard_that_has_left_ends_the_proof(self):
         store = self.cluster = self.new_store(shards=1, volumes=1)
         self.values = {}
-        self.upload("/key")
+        self.put_random_objects("/key")
         self.wait_for_owners()
         old = self.copy_of(store.volumes[0])
-        self.forget("/key")
+        self.delete_and_wait("/key")
         store.remove(store.join())
-        self.assertRegex(self.recovers(1, old), "unknown +/key")
+        self.assertRegex(self.run_recover(1, old), "unknown +/key")

@@ -53,36 +53,36 @@ class Verdicts(OldDiskTest):
     def test_a_running_webdav_volume(self):
         store = self.cluster = self.new_cluster(volumes=1, subvolumes=1, nginx=True)
         self.expect(store.put("/key", "value"), 201)
-        self.assertIn("WebDAV servers uses it", self.recovers(1, store.volumes[0].dir))
+        self.assertIn("WebDAV servers uses it", self.run_recover(1, store.volumes[0].dir))
 
     def test_an_open_index_beside_or_inside_the_old_volume(self):
         store = self.one_replica()
         old = self.copy_of(store.volumes[0], "mount/volume")
         os.symlink(store.path("index"), store.path("mount/index"))
-        self.assertIn(f"You may erase {old}. ", self.recovers(0, store.path("mount")))
+        self.assertIn(f"You may erase {old}. ", self.run_recover(0, store.path("mount")))
         os.rename(store.path("mount/index"), old + "/index")
-        self.assertIn("inside the old volume", self.recovers(1, old))
+        self.assertIn("inside the old volume", self.run_recover(1, old))
 
     def test_a_running_disk_that_the_server_sees_at_another_path(self):
         """Without the lock, the directory looks as a container's subvolume does on the host."""
         store = self.one_replica()
         os.unlink(store.volumes[0].dir + "/.larder/lock")
-        self.assertIn("a disk that the store is using", self.recovers(1, store.volumes[0].dir))
+        self.assertIn("a disk that the store is using", self.run_recover(1, store.volumes[0].dir))
 
     @unittest.skipIf(os.geteuid(), "only root can give a link to another user")
     def test_a_link_of_another_user(self):
         store = self.one_replica()
-        self.upload("/key")
+        self.put_random_objects("/key")
         private = shutil.move(self.give_up(store.volumes[0]), store.path("private"))
         link = store.path("mount/volume.old-1")
         os.mkdir(store.path("mount"))
         os.symlink(private, link)
         os.lchown(link, 1, 1)
         for directory in store.path("mount"), link:
-            self.assertIn("belongs to another user", self.recovers(2, directory))
+            self.assertIn("belongs to another user", self.run_recover(2, directory))
         self.assertEqual(files_of(store, "/key"), [])
         os.lchown(link, 0, 0)
-        self.recovers(0, link)
+        self.run_recover(0, link)
 
 
 class AccessKeys(ServerTest):

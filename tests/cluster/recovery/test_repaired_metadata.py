@@ -37,7 +37,7 @@ class RepairedMetadata(RebuildTest):
         wait_state(store, volume, "up")
 
     def test_a_new_replica_gets_the_lock_that_its_source_has_lost(self):
-        store = self.store(volumes=1)
+        store = self.start_s3_store(volumes=1)
         keys = []
         for size in (5, 100000):  # The target fetches a large object directly from the source.
             for damage in ("lost", "altered"):
@@ -58,9 +58,9 @@ class RepairedMetadata(RebuildTest):
         self.assertEqual([self.lock_of(key) for key in keys], [("COMPLIANCE", LATE, None)] * 4)
 
     def test_sidecars_and_settings_are_rewritten_to_another_volume(self):
-        store = self.store(volumes=1)
+        store = self.start_s3_store(volumes=1)
         self.put()
-        self.ok(self.hold("ON"))
+        self.ok(self.put_legal_hold("ON"))
         other = self.plain_bucket("/other")
         self.ok(self.s3.put(other, versioning("Enabled"), versioning=""))
         store.settle()
@@ -90,7 +90,7 @@ class RepairedMetadata(RebuildTest):
         self.assertEqual(text(self.read_back(other, versioning=""), "Status"), "Enabled")
 
     def test_a_restore_reports_no_loss_of_what_the_backup_has(self):
-        store = self.store(volumes=2)
+        store = self.start_s3_store(volumes=2)
         versions = [self.put(LOCKED) for _ in range(2)]
         store.settle()
         backup, _ = self.backup(store)

@@ -22,10 +22,10 @@ class RestartedKeys(S3Test, BackupTest):
         store = self.new_cluster(**with_endpoint(volumes=1), start=False)
         self.cluster = store
         self.clock = Clock(store.path("clock"))
-        self.clock.govern(store.volumes[0])
+        self.clock.apply_to(store.volumes[0])
         store.volumes[0].start()
         store.start_master()
-        self.enter(store.master)
+        self.use_new_bucket(store.master)
 
     def write(self, key, *values):
         for value in values:
@@ -47,10 +47,10 @@ class RestartedKeys(S3Test, BackupTest):
         self.repair(self.cluster, status=status)
         self.verify(self.cluster)
         for key in keys:
-            self.has(key, b"last")
+            self.assert_object(key, b"last")
 
     def test_a_restored_index_does_not_serve_the_earlier_object(self):
-        self.cluster = store = self.store(volumes=2, replicas=2)
+        self.cluster = store = self.start_s3_store(volumes=2, replicas=2)
         gone, left = keys = self.bucket + "/gone", self.bucket + "/left"
         for key in keys:
             self.write(key, b"first", b"second")
@@ -85,7 +85,7 @@ class RestartedKeys(S3Test, BackupTest):
         self.check_restore(backup, overwritten, unlinked, status=1)
 
     def test_the_new_object_is_only_on_a_volume_that_is_left_out(self):
-        self.cluster = store = self.store(volumes=2, replicas=1)
+        self.cluster = store = self.start_s3_store(volumes=2, replicas=1)
         key = self.bucket + "/k"
         self.write(key, b"first")
         holder = store.volume_of(store.record(key)["volumes"][0])
@@ -106,4 +106,4 @@ class RestartedKeys(S3Test, BackupTest):
         self.assertIn(key + MAY_BE_NEWER, repair.stderr)
         store.settle()
         self.repair(store, "--adopt")
-        self.has(key, b"last")
+        self.assert_object(key, b"last")

@@ -11,7 +11,7 @@ from s3 import files_of
 
 class RestoredOrphans(RebuildTest):
     def test_an_orphan_from_before_the_backup_is_reported(self):
-        store = self.store(volumes=1)
+        store = self.start_s3_store(volumes=1)
         key = self.plain_bucket("/plain") + "/k"
         for value in (b"first", b"second"):
             self.ok(self.s3.put(key, value))

@@ -12,7 +12,7 @@ from rebuilds import RebuildTest
 
 class SplitNames(RebuildTest):
     def test_a_file_whose_name_begins_with_a_dot(self):
-        store = self.store("--grace", "0", volumes=1, subvolumes=1)
+        store = self.start_s3_store("--grace", "0", volumes=1, subvolumes=1)
         self.ok(self.s3.put(self.bucket, b"<VersioningConfiguration><Status>Enabled</Status>"
                                     b"</VersioningConfiguration>", versioning=""))
         key = (self.bucket + "/").ljust(374, "k")

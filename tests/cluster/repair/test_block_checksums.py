@@ -48,7 +48,7 @@ def read(path):
 class ChecksumTest(S3Test):
     def one_replica(self):
         """Starts a store that has DATA as `key`. The only replica is the file `path`, served at `url`."""
-        cluster = self.store("--overwrite", volumes=1)
+        cluster = self.start_s3_store("--overwrite", volumes=1)
         self.key = self.bucket + "/large"
         self.ok(self.s3.put(self.key, DATA))
         self.path, = files_of(cluster, self.key)
@@ -127,7 +127,7 @@ class RangeTest(ChecksumTest):
 
     def test_a_corrupt_replica_breaks_off_only_one_download(self):
         """The scrub needs much longer to examine this object than the client needs to try again."""
-        cluster = self.store(volumes=2)
+        cluster = self.start_s3_store(volumes=2)
         # A volume server that knows its master redirects a request for a missing file there.
         missing = cluster.volumes[0].url + file_path("/none")
         wait_for("the volume knows its master", lambda: fetch("GET", missing, follow=False).status == 302)
@@ -148,7 +148,7 @@ class RangeTest(ChecksumTest):
             self.assertIn("?avoid=", self.expect(retry, 302).headers["location"])
 
     def test_a_volume_without_the_master_option_has_its_replica_repaired(self):
-        cluster = self.store(volumes=2)
+        cluster = self.start_s3_store(volumes=2)
         self.assertNotIn("--master", cluster.volumes[0].argv)
         key = self.bucket + "/large"
         self.ok(self.s3.put(key, DATA))
@@ -195,7 +195,7 @@ class FileTest(ChecksumTest):
         for spoil, offset in ((flip_in_file, 3), (flip_in_file, 3 * 512 + 9),
                               (flip_in_file, len(written) - 20), (os.truncate, 700)):
             spoil(file, offset)
-            self.has(self.key, DATA)
+            self.assert_object(self.key, DATA)
             self.assertEqual(read(file), written)
         self.assertTrue(os.path.exists(self.path))
 
@@ -224,7 +224,7 @@ class FileTest(ChecksumTest):
         self.ok(self.s3.put(self.key, b"small"))
         self.put_in_parts(self.bucket + "/parts", [DATA[:5 * MIB], DATA[5 * MIB:]])
         wait_for("only the joined object has checksums", lambda: len(checksum_files(cluster)) == 1)
-        self.has(self.bucket + "/parts", DATA)
+        self.assert_object(self.bucket + "/parts", DATA)
         self.assertEqual(backfills(cluster.volumes[0]), 0)
 
         self.expect(self.s3.delete(self.bucket + "/parts"), 204)
@@ -232,7 +232,7 @@ class FileTest(ChecksumTest):
 
     def test_a_huge_object_spills_its_checksums(self):
         """Above about 250 MiB, the checksums are written in several pieces."""
-        cluster = self.store(volumes=1, volume_options=["--sync", "none"])
+        cluster = self.start_s3_store(volumes=1, volume_options=["--sync", "none"])
         source = cluster.path("huge")
         with open(source, "wb") as file:
             file.seek(260 * MIB)
@@ -247,7 +247,7 @@ class FileTest(ChecksumTest):
 class RelayTest(ChecksumTest):
     def test_s3_continues_from_another_replica(self):
         """Two of three replicas are corrupt, so most reads meet a bad block in the middle."""
-        cluster = self.store(volumes=3)
+        cluster = self.start_s3_store(volumes=3)
         for attempt in range(4):
             key, start = f"{self.bucket}/{attempt}", MIB + attempt
             self.ok(self.s3.put(key, DATA))

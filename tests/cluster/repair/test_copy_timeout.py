@@ -1,6 +1,6 @@
 """A volume waits for the source of a copy for as long as the master's --voltimeout.
 
-copy() and ask() send requests straight to `self.volume`, as its master would. The `Timeout` of copy() is the
+copy() and request_as_master() send requests straight to `self.volume`, as its master would. The `Timeout` of copy() is the
 header in which a master passes on its --voltimeout, in milliseconds.
 """
 import socket
@@ -63,5 +63,5 @@ class CopyTimeoutTest(VolumeTest):
             silent.settimeout(30 * SLOW)
             with silent.accept()[0]:
                 # The DELETE finds no file yet, but it cancels the copy, which then fails.
-                self.expect(self.ask("DELETE", path), 404)
+                self.expect(self.request_as_master("DELETE", path), 404)
                 self.expect(copying.result(), 400)

@@ -143,7 +143,7 @@ class CorruptObjects(FutileTest):
 
             store.run_larder("repair", "--wait")
             for key, value in values.items():
-                self.reads(store, key, value)
+                self.assert_reads(store, key, value)
 
     def test_replicas_that_verify_has_found_corrupt_are_repaired(self):
         """These files are not in quarantine, so no location is free for the result."""
@@ -167,7 +167,7 @@ class CorruptObjects(FutileTest):
 
         store.run_larder("verify", "--deep", "--settle", "1ms", exit_status=1)
         store.run_larder("repair", "--wait")
-        self.reads(store, "/key", value)
+        self.assert_reads(store, "/key", value)
 
     def test_a_lost_object_is_left_alone_until_a_file_returns(self):
         store = self.start_store("--erasure", "2+1", "--erasure-pause", "1d", volumes=3)
@@ -185,7 +185,7 @@ class CorruptObjects(FutileTest):
         pathlib.Path(files[1].path).write_bytes(value)
         store.run_larder("repair", "--wait")
         wait_for("the object is repaired", lambda: len(files_of(store, "/lost")) >= 3)
-        self.reads(store, "/lost", value)
+        self.assert_reads(store, "/lost", value)
 
     def test_skipping_lost_blocks_does_not_flood_the_log(self):
         def logged_failures():

@@ -3,7 +3,7 @@
 Until then the MD5 is "pending". The janitor, which is the master's background job, computes it unless a
 request needs it first.
 
-pending() stores a multipart object of PARTS, whose bytes are WHOLE and whose MD5 is MD5, and returns its key.
+put_with_pending_md5() stores a multipart object of PARTS, whose bytes are WHOLE and whose MD5 is MD5, and returns its key.
 postpone_md5s() opens a large upload, and the janitor leaves MD5s pending until that is closed. keep_busy()
 has the same effect for up to 15 seconds, also across a restart. work() returns a key's record without asking
 for the MD5, whereas store.record() asks for it. assert_finished() waits until every replica has the MD5.
@@ -27,14 +27,14 @@ from watching import Watch
 
 class RequestTest(LateTest):
     def test_a_search_does_not_wait(self):
-        store = self.store(volumes=1)
+        store = self.start_s3_store(volumes=1)
         self.postpone_md5s(store)
-        key = self.pending(store)
+        key = self.put_with_pending_md5(store)
         self.assertEqual(store.run_larder("find", "--larger", "1M").stdout.split(), [key])
         self.assert_pending(store, key)
 
     def test_whatever_shows_the_md5_waits(self):
-        store = self.store("--overwrite", volumes=1)
+        store = self.start_s3_store("--overwrite", volumes=1)
         self.postpone_md5s(store)
 
         def copy_in_s3(key):
@@ -61,11 +61,11 @@ class RequestTest(LateTest):
         }
         for name, view in views.items():
             with self.subTest(name):
-                self.assertIn(MD5, view(self.pending(store, name)))
+                self.assertIn(MD5, view(self.put_with_pending_md5(store, name)))
         store.run_larder("verify", "--deep")
 
     def test_s3_does_not_wait_and_watches_do(self):
-        store = self.store(volumes=2)
+        store = self.start_s3_store(volumes=2)
         unfinished = self.postpone_md5s(store)
 
         # Note the current position in the stream of events.
@@ -74,9 +74,9 @@ class RequestTest(LateTest):
         first.close()
 
         # S3 serves and lists the object while its MD5 is pending.
-        key = self.pending(store)
+        key = self.put_with_pending_md5(store)
         self.ok(self.s3.put(key + "2", b"later"))
-        self.has(key, WHOLE, {"etag": joined_etag(PARTS)})
+        self.assert_object(key, WHOLE, {"etag": joined_etag(PARTS)})
         self.assertEqual(self.s3.get(key, {"Range": "bytes=-7"}).body, b"the end")
         self.assertEqual(text(self.s3.get(self.bucket), "Contents/ETag"), joined_etag(PARTS))
         self.assert_pending(store, key)
@@ -92,11 +92,11 @@ class RequestTest(LateTest):
         self.assert_finished(store, key)
 
     def test_only_the_janitor_waits_for_a_large_upload(self):
-        store = self.store(volumes=2)
+        store = self.start_s3_store(volumes=2)
         with Raw(store.master.port) as upload:
             upload.send(b"PUT /large HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2000000\r\n\r\nfirst")
             wait_for("the upload has begun", lambda: self.work(store, "/large"))
-            waiting, wanted = self.pending(store, "waiting"), self.pending(store, "wanted")
+            waiting, wanted = self.put_with_pending_md5(store, "waiting"), self.put_with_pending_md5(store, "wanted")
             self.assertEqual(store.record(wanted)["md5"], MD5)
 
             time.sleep(3.5)  # Without the upload, the janitor would start after two seconds.
@@ -104,20 +104,20 @@ class RequestTest(LateTest):
         self.assert_finished(store, waiting)
 
     def test_an_overwrite_or_delete_cancels_the_pending_md5(self):
-        store = self.store(volumes=2)
+        store = self.start_s3_store(volumes=2)
         unfinished = self.postpone_md5s(store)
 
         # Overwriting or deleting the object cancels its pending MD5.
-        key = self.pending(store)
+        key = self.put_with_pending_md5(store)
         self.ok(self.s3.put(key, b"small"))
         self.assertNotIn("md5_pending", store.record(key))
-        self.pending(store, parts=[PART, PART])
+        self.put_with_pending_md5(store, parts=[PART, PART])
         self.expect(self.s3.delete(key), 204)
         self.assertNotIn("md5_pending", self.work(store, key))
 
         # The object is replaced while its MD5 is being computed.
-        self.pending(store, parts=[PART, PART])
-        upload = self.upload(key, PARTS)
+        self.put_with_pending_md5(store, parts=[PART, PART])
+        upload = self.begin_multipart(key, PARTS)
         with ThreadPoolExecutor(1) as pool:
             record = pool.submit(store.record, key)
             self.ok(self.s3.complete(key, upload, PARTS))
@@ -129,9 +129,9 @@ class RequestTest(LateTest):
 
 class FailureTest(LateTest):
     def test_master_and_volume_are_killed(self):
-        store = self.store(volumes=2)
+        store = self.start_s3_store(volumes=2)
         self.postpone_md5s(store)
-        key = self.pending(store)
+        key = self.put_with_pending_md5(store)
 
         # The MD5 is still pending after the master has been killed.
         busy = self.keep_busy(store.master)
@@ -149,11 +149,11 @@ class FailureTest(LateTest):
         self.assert_finished(store, key)
 
     def test_corrupt_and_lost_replicas(self):
-        store = self.store(volumes=3, replicas=2)
+        store = self.start_s3_store(volumes=3, replicas=2)
         unfinished = self.postpone_md5s(store)
 
         # No MD5 is computed from corrupt replicas, but one intact replica is enough.
-        hopeless, corrupt = (self.pending(store, name) for name in ("hopeless", "corrupt"))
+        hopeless, corrupt = (self.put_with_pending_md5(store, name) for name in ("hopeless", "corrupt"))
         for path in files_of(store, hopeless) + files_of(store, corrupt)[:1]:
             with open(path, "r+b") as file:
                 file.seek(6 << 20)
@@ -163,7 +163,7 @@ class FailureTest(LateTest):
         self.assertEqual(store.record(corrupt)["md5"], MD5)
 
         # The scrub leaves the MD5 of an intact object pending.
-        intact = self.pending(store, "intact")
+        intact = self.put_with_pending_md5(store, "intact")
         store.run_larder("scrub", "--wait")
         self.assert_pending(store, intact)
         unfinished.close()
@@ -172,7 +172,7 @@ class FailureTest(LateTest):
 
         # The MD5 is also completed after a volume with a replica has been given up.
         unfinished = self.postpone_md5s(store, self.bucket + "/unfinished2")
-        lost = self.pending(store, "lost")
+        lost = self.put_with_pending_md5(store, "lost")
         volume = store.volume_of(self.work(store, lost)["volumes"][0])
         volume.kill()
         wait_for("the volume is removed", lambda: store.run_larder(
@@ -181,9 +181,9 @@ class FailureTest(LateTest):
         self.assert_finished(store, lost)
 
     def test_rebuild(self):
-        store = self.store(volumes=2)
+        store = self.start_s3_store(volumes=2)
         with self.postpone_md5s(store):
-            key = self.pending(store)
+            key = self.put_with_pending_md5(store)
 
         store.master.stop()
         shutil.rmtree(store.path("index"))
@@ -196,9 +196,9 @@ class FailureTest(LateTest):
         self.assert_finished(store, key)
 
     def test_restore(self):
-        store = self.store(volumes=2)
+        store = self.start_s3_store(volumes=2)
         with self.postpone_md5s(store):
-            key = self.pending(store)
+            key = self.put_with_pending_md5(store)
             store.run_larder("backup", store.path("backup"))
 
         self.keep_busy(store.master)
@@ -217,7 +217,7 @@ class ShardTest(LateTest, ShardsTest):
     def test_another_shard_has_the_key(self):
         store = self.new_store(**with_endpoint(volumes=1))
         other = store.join([])
-        self.enter(store.master)
+        self.use_new_bucket(store.master)
 
         # The key belongs to the second shard. A HEAD and a listing at the first shard each get its MD5.
         self.postpone_md5s(store, store.key_of(other, self.bucket + "/unfinished"))
@@ -245,9 +245,9 @@ class FollowerTest(LateTest, MastersTest):
         without_s3.start()
         store.wait_master_ready()
 
-        self.enter(with_s3)
+        self.use_new_bucket(with_s3)
         self.postpone_md5s(store)
-        key = self.pending(store)
+        key = self.put_with_pending_md5(store)
 
         # A read at the follower gets the MD5 without waiting for the leader's janitor.
         began = time.monotonic()

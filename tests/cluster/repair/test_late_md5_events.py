@@ -1,7 +1,7 @@
 """A pending MD5 is completed on every replica after a shard move, a change of leader or a drain.
 
 CompleteMultipartUpload leaves an object's MD5 "pending". The janitor, which is the master's background job,
-computes it unless a request needs it first. pending() stores such an object, and returns its key. The janitor
+computes it unless a request needs it first. put_with_pending_md5() stores such an object, and returns its key. The janitor
 waits while the upload from postpone_md5s() is open, or for up to 15 seconds while keep_busy() sends requests.
 assert_intact() waits until the record and both files have the right MD5.
 """
@@ -26,12 +26,12 @@ class ShardMoveTest(EventTest, ShardsTest):
     @races  # Until the new shard has an upload, it postpones the MD5s only for a limited time.
     def test_a_shard_joins_and_leaves(self):
         store = self.new_store(**with_endpoint(volumes=2))
-        self.enter(store.master)
+        self.use_new_bucket(store.master)
         second = store.new_shard([])
         busy = self.keep_busy(second)
         moving = self.keys_of(2)
         uploads = [self.postpone_md5s(store, next(self.keys_of(1)))]
-        requested, returning = keys = [self.pending(store, next(moving).rpartition("/")[2]) for _ in range(2)]
+        requested, returning = keys = [self.put_with_pending_md5(store, next(moving).rpartition("/")[2]) for _ in range(2)]
 
         # The MD5s stay pending when the keys move to the new shard.
         second.start()
@@ -70,11 +70,11 @@ class LeaderChangeTest(EventTest, MastersTest):
         store = self.new_masters(masters=2, volumes=2, subvolumes=2)
         old = store.writer()
         new = store.followers()[0]
-        self.enter(old)
+        self.use_new_bucket(old)
         self.keep_busy(new)
         store.url = old.url
         self.postpone_md5s(store)
-        key = self.pending(store)
+        key = self.put_with_pending_md5(store)
         places = self.work(store, key)["volumes"]
         store.catch_up()  # A new leader claims only the subvolumes that its health checks have seen.
 
@@ -103,9 +103,9 @@ class LeaderChangeTest(EventTest, MastersTest):
 
 class DrainTest(EventTest):
     def test_a_volume_with_a_replica_is_drained(self):
-        store = self.store(volumes=3, replicas=2)
+        store = self.start_s3_store(volumes=3, replicas=2)
         upload = self.postpone_md5s(store)
-        key = self.pending(store)
+        key = self.put_with_pending_md5(store)
         volume = store.volume_of(self.work(store, key)["volumes"][0])
         self.assert_pending_everywhere(store, key)
 

@@ -8,14 +8,14 @@ import shutil
 
 from clocks import YEAR, Clock
 from rebuilds import RebuildTest
-from s3 import damage, files_of, with_endpoint
+from s3 import corrupt_start, files_of, with_endpoint
 from timing import no_stalls
 from waiting import wait_for, wait_for_log
 
 
 class LeftoverFiles(RebuildTest):
     def test_a_location_has_an_old_version_under_both_namings(self):
-        store = self.store(volumes=1)
+        store = self.start_s3_store(volumes=1)
         key = self.plain_bucket("/plain") + "/k?k?k?"
 
         # A file is named after its key's base64. minikeyvalue's naming keeps a slash in it, and larder's
@@ -36,12 +36,12 @@ class LeftoverFiles(RebuildTest):
             shutil.copy(store.path("old"), old)
         self.rebuild(store)
         self.verify(store)
-        self.has(key, b"new")
+        self.assert_object(key, b"new")
 
     def test_garbage_dated_by_a_clock_that_was_years_ahead(self):
         store = self.new_cluster(**with_endpoint("--grace", "1h", "--overwrite", volumes=1), start=False)
         clock = Clock(store.path("clock"))
-        clock.govern(store.master)
+        clock.apply_to(store.master)
         store.volumes[0].start()
         store.start_master()
 
@@ -64,7 +64,7 @@ class LeftoverFiles(RebuildTest):
 
         # The volume finds the corruption while the master cannot respond.
         store.master.pause()
-        damage(path)
+        corrupt_start(path)
         store.client.request("GET", volume.url + path[len(volume.dir):], follow=False)
         wait_for_log(volume, "trying again")
 

@@ -1,6 +1,6 @@
 """Files without extended attributes are verified against the MD5 in the index.
 
-A replica keeps its MD5, size and headers in extended attributes, which strip() removes as `cp -r` would.
+A replica keeps its MD5, size and headers in extended attributes, which remove_attributes() removes as `cp -r` would.
 url_of() returns the URL of a file on its volume server. LARGE has 3 MiB, so it also has a file of block
 checksums, whereas SMALL has 20,000 bytes and no such file.
 """
@@ -13,7 +13,7 @@ from concurrent.futures import ThreadPoolExecutor
 import minikeyvalue
 from access import Secret
 from command_runner import ANY, run_command
-from corruption import LARGE, SMALL, attributes, flip_in_file, forget_checksums, start, strip, url_of
+from corruption import LARGE, SMALL, attributes, flip_in_file, forget_checksums, start, remove_attributes, url_of
 from harness import Cluster, fetch, md5, mkv_path, placement
 from s3 import MIB, S3Test, files_of, with_endpoint
 from shards import Shards
@@ -39,7 +39,7 @@ class AttributesTest(S3Test):
         key = self.bucket + "/" + name
         self.ok(self.s3.put(key, data, HEADERS))
         paths = files_of(store, key)
-        strip(*paths)
+        remove_attributes(*paths)
         return key, paths
 
     def wait_repaired(self, store, key, data):
@@ -118,7 +118,7 @@ class ReplicasTest(AttributesTest):
         store.run_larder("scrub", "--wait")
         self.wait_repaired(store, key, LARGE)
         self.assertEqual([attributes(path).get("md5") for path in files_of(store, key)], [md5(LARGE)] * 3)
-        self.has(key, LARGE, HEADERS)
+        self.assert_object(key, LARGE, HEADERS)
 
     def test_the_master_describes_only_the_replicas_in_its_record(self):
         store = self.cluster
@@ -145,9 +145,9 @@ class ReplicasTest(AttributesTest):
 class SingleReplicaTest(AttributesTest):
     def test_reads_and_copies_fail_in_a_store_with_a_secret(self):
         secret = Secret()
-        store = self.store(*secret.options, volumes=1, volume_options=secret.options)
+        store = self.start_s3_store(*secret.options, volumes=1, volume_options=secret.options)
         target = self.bucket + "/target"
-        part = {"uploadId": self.upload(target), "partNumber": 1}
+        part = {"uploadId": self.begin_multipart(target), "partNumber": 1}
         requests = [
             self.s3.get,
             lambda key: self.s3.get(key, {"Range": "bytes=4000-5999"}),
@@ -165,10 +165,10 @@ class SingleReplicaTest(AttributesTest):
         self.expect(self.s3.get(target), 404)
 
         # An intact replica without attributes is still served.
-        self.has(self.put_without_attributes(store, "intact", LARGE)[0], LARGE, HEADERS)
+        self.assert_object(self.put_without_attributes(store, "intact", LARGE)[0], LARGE, HEADERS)
 
     def test_a_file_that_cannot_be_changed_is_verified(self):
-        store = self.store(volumes=1)
+        store = self.start_s3_store(volumes=1)
         for name, data in (("small", SMALL), ("large", LARGE)):
             _, (good,) = self.put_without_attributes(store, "good-" + name, data)
             _, (bad,) = self.put_without_attributes(store, "bad-" + name, data)
@@ -186,7 +186,7 @@ class SingleReplicaTest(AttributesTest):
                 self.expect(fetch("GET", url_of(store, bad), follow=False), 302, 404)
 
     def test_a_restored_index_is_not_used(self):
-        store = self.store(volumes=1)
+        store = self.start_s3_store(volumes=1)
         _, (path,) = self.put_without_attributes(store, "object", SMALL)
         store.run_larder("backup", store.path("backup"))
         store.master.stop()
@@ -200,7 +200,7 @@ class SingleReplicaTest(AttributesTest):
         self.assertEqual(attributes(path), {})
 
     def test_a_frozen_master_delays_only_the_first_reads(self):
-        store = self.store(volumes=1)
+        store = self.start_s3_store(volumes=1)
         _, (path,) = self.put_without_attributes(store, "object", SMALL)
         url = url_of(store, path)
 
@@ -262,6 +262,6 @@ class OtherStoresTest(AttributesTest):
             key = store.key_of(shard, "/key%d-" % i)
             self.patiently(lambda: store.put(key, SMALL), 201)
             path, = files_of(store, key)
-            strip(path)
+            remove_attributes(path)
             wait_for("the attributes are back",
                      lambda: self.ok(fetch("GET", url_of(store, path))) and "md5" in attributes(path))

@@ -12,14 +12,14 @@ from s3 import files_of
 
 class RetryTest(LateTest):
     def test_an_md5_is_computed_after_many_failing_keys(self):
-        store = self.store(volumes=1)
+        store = self.start_s3_store(volumes=1)
         unfinished = self.postpone_md5s(store)
         # There are more of these keys than the master has jobs, and the janitor reaches them first.
         for number in range(70):
             key = "%s/lost-%02d" % (self.bucket, number)
             self.put_in_parts(key, PARTS)
             os.unlink(files_of(store, key)[0])  # Without its only file, the MD5 cannot be computed.
-        key = self.pending(store, "the-last")
+        key = self.put_with_pending_md5(store, "the-last")
         unfinished.close()
         self.assert_finished(store, key, replicas=1)
         self.assert_pending(store, self.bucket + "/lost-69")

@@ -29,13 +29,13 @@ class PendingSalvage(LateTest):
             server.argv = from_release(release, server.argv)
 
         start(self.cluster)
-        self.enter(self.cluster.master)
+        self.use_new_bucket(self.cluster.master)
         self.unfinished = self.postpone_md5s(self.cluster)
 
     def store_pending_object(self, replicas, release=None):
         """Stores the object, and returns its files."""
         self.start_store(replicas, release)
-        self.key = self.pending(self.cluster)
+        self.key = self.put_with_pending_md5(self.cluster)
         return files_of(self.cluster, self.key)
 
     def quarantine(self, path, offset):
@@ -79,7 +79,7 @@ class PendingSalvage(LateTest):
         if not is_on_ext4(self.cluster.volumes[0]):
             self.skipTest("needs a temporary directory on ext4")
         self.key = self.bucket + "/k"
-        upload = self.upload(self.key, PARTS[:1])
+        upload = self.begin_multipart(self.key, PARTS[:1])
         self.ok(self.s3.put(self.key, PARTS[1], uploadId=upload, partNumber=2))
 
         # On ext4, a volume writes all parts of an upload into one file, "data". A different part is corrupted
@@ -134,7 +134,7 @@ class PendingSalvage(LateTest):
             server.start()
         self.cluster.run_larder("repair")
 
-        self.enter(self.cluster.master)
+        self.use_new_bucket(self.cluster.master)
         self.assert_repaired()
 
     def test_the_index_is_lost_too(self):
@@ -157,7 +157,7 @@ class PendingSalvage(LateTest):
         wait_for("the key is forgotten", lambda: not self.work(self.cluster, self.key))
 
         # A new object of the same name and size loses its file. The quarantined file is no substitute.
-        self.pending(self.cluster, parts=[bytes(len(part)) for part in PARTS])
+        self.put_with_pending_md5(self.cluster, parts=[bytes(len(part)) for part in PARTS])
         pathlib.Path(path).unlink()
         self.assertTrue(glob.glob(self.cluster.volumes[0].dir + "/*/.larder/quarantine/*%*"))
         self.expect(self.s3.get(self.key, {"Range": "bytes=0-9"}), 500, 503)

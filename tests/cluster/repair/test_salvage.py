@@ -28,7 +28,7 @@ class SalvageTest(CodedTest):
     def start_store(self, *options, volumes):
         self.cluster = start(self.new_cluster(**with_endpoint("--grace", "0", *options, volumes=volumes,
                                                               subvolumes=1, start=False)))
-        self.enter(self.cluster.master)
+        self.use_new_bucket(self.cluster.master)
         self.key = self.bucket + "/key"
         return self.cluster
 
@@ -109,7 +109,7 @@ class SalvageTest(CodedTest):
         wait_for("the files are intact again", lambda: self.file_md5s() == intact, every=0.2)
         wait_labels(self.cluster, self.key, labels)
         self.cluster.settle()
-        self.reads(self.cluster, self.key, self.value)
+        self.assert_reads(self.cluster, self.key, self.value)
         self.cluster.run_larder("verify", "--deep")
 
 

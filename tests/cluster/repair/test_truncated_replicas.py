@@ -7,7 +7,7 @@ itself.
 import os
 
 import minikeyvalue
-from corruption import LARGE, SMALL, attributes, start, strip, url_of
+from corruption import LARGE, SMALL, attributes, start, remove_attributes, url_of
 from harness import fetch, md5, mkv_path, placement
 from s3 import S3Test
 from waiting import wait_for
@@ -86,7 +86,7 @@ class TruncatedTest(S3Test):
         # One file is intact again and has no attributes. Its MD5 proves that the index has the wrong size.
         with open(paths[1], "ab") as file:
             file.write(LARGE[-1:])
-        strip(paths[1])
+        remove_attributes(paths[1])
         response = self.ok(fetch("HEAD", url_of(store, paths[1]), follow=False))
         self.assertEqual(response.headers["content-length"], str(len(LARGE)))
         self.assertIn("md5", attributes(paths[1]))

@@ -74,7 +74,7 @@ class LocalTest(CopyTest):
 
         # The copy is complete. None of the six files (three replicas of each object) is a hard link.
         self.assertEqual(text(answer, "ETag"), etag(DATA))
-        self.has(copy, DATA, fields)
+        self.assert_object(copy, DATA, fields)
         self.expect_replicas(store, copy)
         self.assertEqual([os.stat(path).st_nlink for path in files_of(store, self.bucket + "/")], [1] * 6)
 
@@ -85,7 +85,7 @@ class LocalTest(CopyTest):
         with self.assert_not_relayed(store):
             self.ok(self.s3.copy(source, source, {"x-amz-metadata-directive": "REPLACE", **fields}))
 
-        self.has(source, DATA, {**fields, "x-amz-meta-old": None})
+        self.assert_object(source, DATA, {**fields, "x-amz-meta-old": None})
         headers = self.expect(store.get(source), 200).headers  # This is redirected to a volume.
         self.assertEqual({name: headers.get(name) for name in fields}, fields)
         self.assertNotIn("x-amz-meta-old", headers)
@@ -112,7 +112,7 @@ class LocalTest(CopyTest):
 
         self.ok(self.s3.put(copy, b"stays"))
         self.expect(self.s3.copy(source, copy, {"If-None-Match": "*"}), 412)
-        self.has(copy, b"stays")
+        self.assert_object(copy, b"stays")
 
     def test_a_copy_replaces_an_unlinked_object(self):
         store = self.cluster
@@ -120,7 +120,7 @@ class LocalTest(CopyTest):
         copy = self.put_source(b"hidden", name="copy")
         self.expect(store.request("UNLINK", copy), 204)  # This soft delete leaves the files on the disks.
         self.ok(self.s3.copy(source, copy))
-        self.has(copy, DATA)
+        self.assert_object(copy, DATA)
         self.assertEqual(len(store.places_with(copy)), 3)
 
     def test_a_source_that_is_replaced_meanwhile(self):
@@ -130,7 +130,7 @@ class LocalTest(CopyTest):
         copy = self.bucket + "/copy"
         other = DATA[::-1]
 
-        blocker = self.held(copy, b"unfinished")  # This open upload locks the key of the copy.
+        blocker = self.put_all_but_last_byte(copy, b"unfinished")  # This open upload locks the key of the copy.
         with self.s3.begin("PUT", copy, b"", {"x-amz-copy-source": source}) as connection:
             self.expect(self.s3.delete(source), 204)
             self.put_source(other)
@@ -141,7 +141,7 @@ class LocalTest(CopyTest):
             self.expect_replicas(store, copy, {etag(DATA): DATA, etag(other): other}[text(answer, "ETag")])
         else:
             self.expect(self.s3.get(copy), 404)
-        self.has(source, other)
+        self.assert_object(source, other)
 
     def test_a_corrupt_or_missing_replica_is_replaced_by_another(self):
         store = self.cluster
@@ -208,7 +208,7 @@ class RemoteTest(CopyTest):
         self.addCleanup(self.end_repairs, store, source)
 
         # Each range becomes a part with the right MD5, although one replica of the source is corrupt.
-        upload = self.upload(key)
+        upload = self.begin_multipart(key)
         ranges = [(7, 5 * MIB + 9), (6 * MIB, len(data))]
         for number, (start, end) in enumerate(ranges, 1):
             fields = {"x-amz-copy-source-range": "bytes=%d-%d" % (start, end - 1)}
@@ -219,7 +219,7 @@ class RemoteTest(CopyTest):
         # The parts form an object that can itself be copied.
         parts = [data[start:end] for start, end in ranges]
         self.ok(self.s3.complete(key, upload, parts))
-        self.has(key, b"".join(parts))
+        self.assert_object(key, b"".join(parts))
         self.assertEqual(text(self.ok(self.s3.copy(key, key + "2")), "ETag"), etag(b"".join(parts)))
 
 
@@ -235,7 +235,7 @@ class FallbackTest(CopyTest):
         for volume in store.volumes:
             volume.start()
         store.start_master()
-        self.enter(store.master)
+        self.use_new_bucket(store.master)
 
         self.ok(self.s3.copy(self.put_source(), self.bucket + "/copy"))
         wait_for_log(store.master, FALLBACK)
@@ -251,7 +251,7 @@ class ShardTest(ShardedS3Test, CopyTest):
         self.ok(self.s3.put(source, DATA))
         with self.assert_not_relayed(store):
             self.ok(self.s3.copy(source, copy))
-        self.has(copy, DATA)
+        self.assert_object(copy, DATA)
 
 
 class ReflinkTest(CopyTest):
@@ -274,7 +274,7 @@ class ReflinkTest(CopyTest):
         for volume in store.volumes:
             volume.start()
         store.start_master()
-        self.enter(store.master)
+        self.use_new_bucket(store.master)
         return store
 
     def test_the_only_replica_of_a_copy_is_verified(self):
@@ -301,7 +301,7 @@ class ReflinkTest(CopyTest):
 
         # Corrupting the source leaves the copy intact.
         flip_in_file(files_of(store, source)[0], MIB)
-        self.has(copy, data)
+        self.assert_object(copy, data)
 
 
 if __name__ == "__main__":

@@ -23,7 +23,7 @@ class DeletionTest(S3Test):
         self.ok(self.s3.put(key, b"photo"))
         self.assertEqual(texts(self.delete_entries(key, *DIFFERING), "Error/Code"),
                          ["PreconditionFailed"] * len(DIFFERING))
-        self.has(key, b"photo")
+        self.assert_object(key, b"photo")
 
         for entry in MATCHING:
             self.ok(self.s3.put(key, b"photo"))
@@ -41,7 +41,7 @@ class OneMaster(DeletionTest):
         # A malformed size does not count as 0.
         self.ok(self.s3.put(key, b""))
         for size in ("", "-0", "0x", "0</Size><Size>0", str(2 ** 64)):
-            self.refused(self.delete_entries(key, "<Size>%s</Size>" % size), 400, "MalformedXML")
+            self.assert_s3_error(self.delete_entries(key, "<Size>%s</Size>" % size), 400, "MalformedXML")
         self.assertEqual(text(self.delete_entries(key, "<Size>0</Size>"), "Deleted/Key"), "k")
 
     def test_with_versioning(self):
@@ -58,7 +58,7 @@ class OneMaster(DeletionTest):
         entry = "<VersionId>%s</VersionId><Size>%%d</Size>" % old
         self.assertEqual(text(self.delete_entries(key, entry % 5), "Error/Code"), "PreconditionFailed")
         self.assertEqual(text(self.delete_entries(key, entry % 3), "Deleted/VersionId"), old)
-        self.has(key, b"photo")
+        self.assert_object(key, b"photo")
 
 
 class SeveralShards(DeletionTest, ShardedS3Test):

@@ -1,9 +1,9 @@
 """A follower usually deposits a large upload: it sends the body straight to the volume servers. It forwards
 the body to the leader instead whenever a deposit might fail or break a promise.
 
-The leader later has a deposit adopted as the object, or discarded. counting() checks how many uploads in its
+The leader later has a deposit adopted as the object, or discarded. expecting_deposits() checks how many uploads in its
 block had each outcome, so without arguments it proves that nothing was deposited. `self.s3` is a client of
-the follower. held() sends a PUT except for its last byte, and finish() completes it.
+the follower. put_all_but_last_byte() sends a PUT except for its last byte, and finish() completes it.
 """
 import http11
 from depositing import BODY, SECRET, DepositTest, SecretMasters, temporary_files
@@ -23,9 +23,9 @@ class SecretShards(Joining, SecretMasters):
 
 class Fallbacks(DepositTest):
     def assert_put_is_forwarded(self, key):
-        with self.counting():
+        with self.expecting_deposits():
             self.ok(self.s3.put(key, BODY))
-        self.has(key, BODY)
+        self.assert_object(key, BODY)
 
     def test_an_upload_is_forwarded_without_a_cluster_secret(self):
         self.cluster_class = S3Masters
@@ -37,7 +37,7 @@ class Fallbacks(DepositTest):
         self.use(self.new_masters(volumes=1))
         self.await_deposits()
         keys = [f"{self.object_key}{number}" for number in range(8)]
-        uploads = {key: self.held(key, BODY) for key in keys}
+        uploads = {key: self.put_all_but_last_byte(key, BODY) for key in keys}
         shard = self.cluster.join()
         moved = [key for key in uploads if self.cluster.owner(key) is shard]
         self.assertTrue(0 < len(moved) < len(uploads))
@@ -45,7 +45,7 @@ class Fallbacks(DepositTest):
         # The uploads of keys that now belong to the new shard fail, and leave nothing behind. With several
         # shards, later uploads are forwarded for every key.
         for key, connection in uploads.items():
-            with self.counting(adopted=key not in moved, discarded=key in moved):
+            with self.expecting_deposits(adopted=key not in moved, discarded=key in moved):
                 self.expect(self.finish(connection), 503 if key in moved else 200)
             self.expect(self.s3.head(key), 404 if key in moved else 200)
             self.assert_put_is_forwarded(key)
@@ -65,7 +65,7 @@ class Fallbacks(DepositTest):
         self.cluster.catch_up()
 
         self.expect(connection.answer(), 503)
-        self.refused(self.s3.get(self.object_key), 404, "NoSuchKey")
+        self.assert_s3_error(self.s3.get(self.object_key), 404, "NoSuchKey")
         self.assert_put_is_forwarded(self.object_key)
 
     @no_stalls
@@ -90,8 +90,8 @@ class Fallbacks(DepositTest):
         wait_for("the follower has given up on the zone", follower_sees_it_down, every=0.1)
 
         # The follower makes no deposit, so the object still gets a replica in that zone.
-        connection = self.held(self.object_key, BODY)
+        connection = self.put_all_but_last_byte(self.object_key, BODY)
         distant.resume()
-        with self.counting():
+        with self.expecting_deposits():
             self.ok(self.finish(connection))
         self.assertIn(distant.address, cluster.record(self.object_key)["volumes"])

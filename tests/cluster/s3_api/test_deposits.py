@@ -1,9 +1,9 @@
 """A follower sends a large upload straight to the volume servers, and clients notice no difference.
 
 Such an upload is a deposit. The follower sends the leader a receipt, and the leader then has the deposit
-adopted as the object, or discarded. counting() checks how many uploads had each outcome.
+adopted as the object, or discarded. expecting_deposits() checks how many uploads had each outcome.
 
-`self.s3` is a client of the follower, and BODY has the smallest size that is deposited. held() sends a PUT
+`self.s3` is a client of the follower, and BODY has the smallest size that is deposited. put_all_but_last_byte() sends a PUT
 except for its last byte, and finish() completes it. await_deposits() uploads until an upload is deposited.
 """
 import hashlib
@@ -83,32 +83,32 @@ class Uploads(DepositTest):
 
     def test_objects(self):
         for body in BODY, PART[:MIB - 10], PART:
-            with self.subTest(size=len(body)), self.counting(adopted=1):
+            with self.subTest(size=len(body)), self.expecting_deposits(adopted=1):
                 self.assertEqual(self.ok(self.s3.put(self.object_key, body, FIELDS)).headers["etag"],
                                  etag(body))
-                self.has(self.object_key, body, {**FIELDS, "etag": etag(body)})
+                self.assert_object(self.object_key, body, {**FIELDS, "etag": etag(body)})
                 self.assertEqual(len(self.cluster.record(self.object_key)["volumes"]), 3)
 
     def test_names(self):
         for key in self.bucket + "/a b?%+é//", self.bucket + "/" + "long" * 250:
-            with self.counting(adopted=1):
+            with self.expecting_deposits(adopted=1):
                 self.ok(self.s3.put(key, BODY))
-            self.has(key, BODY)
-        with self.counting(adopted=1):
+            self.assert_object(key, BODY)
+        with self.expecting_deposits(adopted=1):
             self.ok(S3(self.s3.port, ROOT, self.bucket[1:] + ".s3.example").put("/k", BODY))
-        self.has(self.object_key, BODY)
+        self.assert_object(self.object_key, BODY)
 
     def test_parts(self):
-        upload = self.upload(self.object_key, (), {**FIELDS, "x-amz-checksum-algorithm": "CRC32",
-                                                   "x-amz-checksum-type": "FULL_OBJECT"})
-        with self.counting(adopted=2):
+        upload = self.begin_multipart(self.object_key, (), {**FIELDS, "x-amz-checksum-algorithm": "CRC32",
+                                                            "x-amz-checksum-type": "FULL_OBJECT"})
+        with self.expecting_deposits(adopted=2):
             first = self.s3.put(self.object_key, PART, {CRC: crc32(PART)}, uploadId=upload, partNumber=1)
             last = self.s3.put(self.object_key, *with_trailer(BODY, crc32(BODY)), uploadId=upload,
                                partNumber=2)
             self.assertEqual([self.ok(response).headers[CRC] for response in (first, last)],
                              [crc32(PART), crc32(BODY)])
             self.ok(self.s3.complete(self.object_key, upload, [PART, BODY]))
-        self.has(self.object_key, PART + BODY, FIELDS)
+        self.assert_object(self.object_key, PART + BODY, FIELDS)
         self.assertEqual(self.checksum_of(self.object_key), crc32(PART + BODY))
 
     def test_the_response_is_the_same_as_the_leaders(self):
@@ -118,25 +118,25 @@ class Uploads(DepositTest):
                     if name.startswith(("etag", "x-amz-checksum"))}
 
         for fields, _ in digests(BODY):
-            with self.subTest(fields), self.counting(adopted=1):
+            with self.subTest(fields), self.expecting_deposits(adopted=1):
                 self.assertEqual(digest_headers(self.s3, fields), digest_headers(self.at_leader(), fields))
 
     def test_aws_chunked(self):
         framed = with_trailer(BODY, crc32(BODY))
         for key, request in (self.object_key + "1", framed), (self.object_key + "2", in_http_chunks(*framed)):
-            with self.counting(adopted=1):
+            with self.expecting_deposits(adopted=1):
                 self.assertEqual(self.ok(self.s3.put(key, *request)).headers[CRC], crc32(BODY))
-            self.has(key, BODY, {"content-encoding": None})
+            self.assert_object(key, BODY, {"content-encoding": None})
             self.assertEqual(self.checksum_of(key), crc32(BODY))
-        with self.counting(adopted=1):
+        with self.expecting_deposits(adopted=1):
             self.ok(put_in_signed_chunks(Session.of(self.s3), self.object_key, BODY))
-        self.has(self.object_key, BODY)
+        self.assert_object(self.object_key, BODY)
 
     def test_conditions_that_hold(self):
-        with self.counting(adopted=2):
+        with self.expecting_deposits(adopted=2):
             self.ok(self.s3.put(self.object_key, BODY, {"If-None-Match": "*"}))
             self.ok(self.s3.put(self.object_key, BODY + b"2", {"If-Match": etag(BODY)}))
-        self.has(self.object_key, BODY + b"2")
+        self.assert_object(self.object_key, BODY + b"2")
 
     def test_uploads_are_deposited_under_a_quota_with_space(self):
         self.set_quota(100 * MIB)
@@ -146,15 +146,15 @@ class Uploads(DepositTest):
         """UNLINK is a soft delete, which hides the object but leaves its files on the disks."""
         self.ok(self.s3.put(self.object_key, b"hidden"))
         self.soon(lambda: self.cluster.request("UNLINK", self.object_key), 204)
-        with self.counting(adopted=1):
+        with self.expecting_deposits(adopted=1):
             self.ok(self.s3.put(self.object_key, BODY, {**FIELDS, CRC: crc32(BODY)}))
-        self.has(self.object_key, BODY, FIELDS)
+        self.assert_object(self.object_key, BODY, FIELDS)
         self.assertEqual(self.cluster.record(self.object_key)["generation"], 0)
         self.assertEqual(self.checksum_of(self.object_key), crc32(BODY))
 
     @needs_replicas("expects no REBALANCE in the log")
     def test_the_access_logs_count_the_body(self):
-        with self.counting(adopted=1):
+        with self.expecting_deposits(adopted=1):
             self.ok(self.s3.put(self.object_key, BODY))
         for master in self.cluster.masters:
             line = await_line(master.option("--access-log-dir"), "", bucket=self.bucket[1:], object="k")
@@ -167,25 +167,25 @@ class Uploads(DepositTest):
         self.ok(self.s3.put("/public"))
 
         # A small body, a body of unknown length, a copy and a form are not deposited.
-        with self.counting():
+        with self.expecting_deposits():
             self.ok(self.s3.put(self.bucket + "/small", BODY[:-1]))
             self.ok(self.s3.put(self.object_key,
                                 *in_http_chunks(BODY, {"x-amz-content-sha256": sha256(BODY)})))
             self.ok(self.s3.copy(self.object_key, self.bucket + "/copy"))
             self.expect(endpoint_of(self.follower).post(
                 "/public", form, {"Content-Type": "multipart/form-data; boundary=B"}), 204)
-        self.has(self.bucket + "/small", BODY[:-1])
+        self.assert_object(self.bucket + "/small", BODY[:-1])
         for key in self.object_key, self.bucket + "/copy", "/public/form":
-            self.has(key, BODY)
+            self.assert_object(key, BODY)
 
     def test_refusals_before_the_body(self):
         def refused(status, code, key=self.object_key, body=BODY, fields=None, s3=self.s3, **query):
             with self.subTest(code), s3.begin("PUT", key, body, fields, **query) as connection:
-                self.refused(connection.answer(), status, code)
+                self.assert_s3_error(connection.answer(), status, code)
 
         # Each refusal arrives before the body is sent, and leaves the old object in place.
         self.ok(self.s3.put(self.object_key, b"old"))
-        with self.counting():
+        with self.expecting_deposits():
             refused(403, "AccessDenied", s3=endpoint_of(self.follower, account=READER))
             refused(404, "NoSuchBucket", "/missing/k")
             refused(404, "NoSuchUpload", uploadId="0" * 32, partNumber=1)
@@ -195,16 +195,16 @@ class Uploads(DepositTest):
             refused(404, "NoSuchKey", self.bucket + "/absent", fields={"If-Match": etag(b"old")})
             self.set_quota(1000)
             refused(403, "QuotaExceeded")
-        self.has(self.object_key, b"old")
+        self.assert_object(self.object_key, b"old")
 
     def test_refusals_after_the_body(self):
         def refused(status, code, meanwhile, fields=None, **query):
-            with self.subTest(code), self.counting(discarded=1):
-                connection = self.held(self.object_key, BODY, fields, **query)
+            with self.subTest(code), self.expecting_deposits(discarded=1):
+                connection = self.put_all_but_last_byte(self.object_key, BODY, fields, **query)
                 meanwhile()
-                self.refused(self.finish(connection), status, code)
+                self.assert_s3_error(self.finish(connection), status, code)
 
-        upload = self.upload(self.object_key)
+        upload = self.begin_multipart(self.object_key)
         deny = policy(statement("s3:PutObject", f"arn:aws:s3:::{self.bucket[1:]}/*", "Deny", Principal="*"))
 
         # Each upload is refused because of a change that is made while its body is being sent.
@@ -215,22 +215,22 @@ class Uploads(DepositTest):
         refused(403, "AccessDenied", lambda: self.s3.put(self.bucket, deny.encode(), policy=""))
         self.expect(self.s3.delete(self.bucket, policy=""), 204)
         refused(403, "QuotaExceeded", lambda: self.set_quota(1000))
-        self.has(self.object_key, b"first")
+        self.assert_object(self.object_key, b"first")
 
     def test_bad_bodies(self):
         """They leave nothing behind, and the next upload is deposited too."""
         body = PART[:MIB]
-        with self.counting(adopted=1):
+        with self.expecting_deposits(adopted=1):
             # A wrong digest, checksum or signature leaves no temporary file.
             for fields, code in digests(b"other"):
-                self.refused(self.s3.put(self.object_key, body, fields), 400, code)
-            self.refused(self.s3.put(self.object_key, *with_trailer(body, crc32(b"other"))), 400, "BadDigest")
-            self.refused(put_in_signed_chunks(Session.of(self.s3), self.object_key, body, "another secret"),
-                         403, "SignatureDoesNotMatch")
+                self.assert_s3_error(self.s3.put(self.object_key, body, fields), 400, code)
+            self.assert_s3_error(self.s3.put(self.object_key, *with_trailer(body, crc32(b"other"))), 400, "BadDigest")
+            self.assert_s3_error(put_in_signed_chunks(Session.of(self.s3), self.object_key, body, "another secret"),
+                                 403, "SignatureDoesNotMatch")
             self.await_no_temporary_files()
 
             # Neither does an abandoned upload.
-            with self.held(self.object_key, body):
+            with self.put_all_but_last_byte(self.object_key, body):
                 wait_for("the upload has begun", lambda: len(temporary_files(self.cluster.volumes)) >= 3)
             self.await_no_temporary_files()
 
@@ -250,7 +250,7 @@ class Uploads(DepositTest):
                        S3(self.s3.port, ROOT, skew=seconds - 900).begin("PUT", "/locked/date", BODY),
                        self.s3.begin("PUT", "/locked/retention", BODY, lock)]
         wait_for("all of them have expired", lambda: time.time() > end + 2)
-        self.refused(session.put("/locked/session", BODY), 400, "ExpiredToken")
+        self.assert_s3_error(session.put("/locked/session", BODY), 400, "ExpiredToken")
         return [self.enterContext(connection).send(BODY).answer().status for connection in connections]
 
     @no_stalls
@@ -286,7 +286,7 @@ class Uploads(DepositTest):
         self.assertIn("malformed", text(self.expect(send("{}"), 400), "Message"))
         self.assertIn("only an upload", text(self.expect(send(unknown, method="DELETE"), 400), "Message"))
         self.assertIn("HTTP 404", text(self.expect(send(unknown), 503), "Message"))
-        self.has(self.object_key, b"old")
+        self.assert_object(self.object_key, b"old")
 
 
 class Versions(DepositTest):
@@ -324,7 +324,7 @@ class Versions(DepositTest):
         for body, tags in (BODY, ["small"]), (PART[:MIB + 1], ["v" * 256] * 10):
             framed, framing = with_trailer(body, crc32(body))
             tagging = "&".join(f"{number:0128}={value}" for number, value in enumerate(tags))
-            with self.counting(adopted=1):
+            with self.expecting_deposits(adopted=1):
                 response = self.s3.put("/locked/k", framed, {**fields, **framing, "x-amz-tagging": tagging})
             version = self.ok(response).headers["x-amz-version-id"]
             description = versions[version] = self.describe(version)
@@ -341,4 +341,4 @@ class Versions(DepositTest):
         self.rebuild()
         for version, description in versions.items():
             self.assertEqual(self.describe(version), description)
-            self.refused(self.s3.delete("/locked/k", versionId=version), 403, "AccessDenied")
+            self.assert_s3_error(self.s3.delete("/locked/k", versionId=version), 403, "AccessDenied")

@@ -54,14 +54,14 @@ class DrawnUploads(S3Test):
 
     def run_upload(self, key, rng, oddities):
         """Returns the object's bytes, or None after an abort."""
-        upload, stray = self.upload(key), content(rng.randrange(MIB))
+        upload, stray = self.begin_multipart(key), content(rng.randrange(MIB))
         if "broken off" in oddities:
-            self.held(key, stray, uploadId=upload, partNumber=rng.randint(1, 4)).close()
+            self.put_all_but_last_byte(key, stray, uploadId=upload, partNumber=rng.randint(1, 4)).close()
         parts = self.send(key, upload, draw_parts(rng, oddities), threads=rng.choice((1, 4)))
         if "subset" in oddities:
             parts = sorted(rng.sample(parts, rng.randint(1, 2)))
         if "late" in oddities:
-            late = self.held(key, stray, uploadId=upload, partNumber=rng.randint(1, 4))
+            late = self.put_all_but_last_byte(key, stray, uploadId=upload, partNumber=rng.randint(1, 4))
 
         if "abort" in oddities:
             self.expect(self.s3.delete(key, uploadId=upload), 204)
@@ -74,13 +74,13 @@ class DrawnUploads(S3Test):
 
     def test_the_volume_places_parts_on_ext4(self):
         """Otherwise, the drawn uploads would test only ordinary files."""
-        [volume] = self.store(volumes=1, replicas=1, volume_options=ON_ANY_EXT4).volumes
-        self.upload(self.bucket + "/open", [content(1)])
+        [volume] = self.start_s3_store(volumes=1, replicas=1, volume_options=ON_ANY_EXT4).volumes
+        self.begin_multipart(self.bucket + "/open", [content(1)])
         self.assertEqual(bool(uploads_on(volume)), is_on_ext4(volume))
 
     def test_uploads(self):
         rng = random.Random(seed(1))
-        cluster = self.store(volumes=1, replicas=1, volume_options=ON_ANY_EXT4)
+        cluster = self.start_s3_store(volumes=1, replicas=1, volume_options=ON_ANY_EXT4)
         for number in range(int(os.environ.get("CLUSTER_ROUNDS") or len(ODDITIES))):
             key = f"{self.bucket}/{number}"
             oddities = {ODDITIES[number % len(ODDITIES)], *rng.sample(ODDITIES[:-2], rng.randint(0, 2))}
@@ -92,5 +92,5 @@ class DrawnUploads(S3Test):
             if expected is None:
                 self.expect(self.s3.get(key), 404)
             else:
-                self.has(key, expected)
+                self.assert_object(key, expected)
                 self.expect(self.s3.delete(key), 204)

@@ -49,7 +49,7 @@ class LocalReads(S3Test, MastersTest):
         start_together(cluster.volumes)
         cluster.start_master()
 
-        self.enter(cluster.first_masters()[-1])
+        self.use_new_bucket(cluster.first_masters()[-1])
         self.object_key = self.bucket + "/k"
         self.ok(self.s3.put(self.object_key, BODY))
 
@@ -57,7 +57,7 @@ class LocalReads(S3Test, MastersTest):
         others = [other for other in self.cluster.volumes if other is not volume]
         before = reads_at(others)
         for _ in range(READS):
-            self.has(self.object_key, BODY)
+            self.assert_object(self.object_key, BODY)
             self.assertEqual(self.s3.get(self.object_key, {"Range": "bytes=5-9"}).body, BODY[5:10])
         return reads_at(others) == before
 
@@ -105,7 +105,7 @@ class LocalReads(S3Test, MastersTest):
 
         # The same happens if the local file is missing.
         os.unlink(self.local.dir + file_path(self.object_key))
-        self.has(self.object_key, BODY)
+        self.assert_object(self.object_key, BODY)
 
     def begin_downloads(self, key, size):
         """Leaves eight downloads open, after reading `size` bytes of each."""
@@ -164,5 +164,5 @@ class LocalReads(S3Test, MastersTest):
         # While that download is stalled, the other volumes serve all reads.
         before = reads_at([self.local])
         for _ in range(READS):
-            self.has(self.object_key, BODY)
+            self.assert_object(self.object_key, BODY)
         self.assertEqual(reads_at([self.local]), before)

@@ -1,6 +1,6 @@
 """The S3 endpoint: buckets, objects and listings.
 
-`self.cluster` sends requests to the native API. has() checks an object's bytes and headers with a GET. held()
+`self.cluster` sends requests to the native API. assert_object() checks an object's bytes and headers with a GET. put_all_but_last_byte()
 sends a PUT except for its last byte, and returns the connection. The store keeps its own records under
 /admin/s3/, such as /admin/s3/b/BUCKET for a bucket, and no S3 client may reach them.
 """
@@ -31,7 +31,7 @@ class BucketTest(S3Test):
         self.assertEqual(texts(s3.get("/"), "Buckets/Bucket/Name").count(bucket[1:]), 1)
 
         # Only an empty bucket can be deleted. Deleting a key twice succeeds.
-        self.refused(s3.delete(bucket), 409, "BucketNotEmpty")
+        self.assert_s3_error(s3.delete(bucket), 409, "BucketNotEmpty")
         for path in (bucket + "/k", bucket + "/k", bucket):
             self.expect(s3.delete(path), 204)
         self.assertNotIn(bucket[1:], texts(s3.get("/"), "Buckets/Bucket/Name"))
@@ -39,12 +39,12 @@ class BucketTest(S3Test):
         for response in (s3.get(bucket), s3.delete(bucket),
                          s3.get(bucket + "/k"), s3.put(bucket + "/k", b"v"), s3.delete(bucket + "/k"),
                          s3.post(bucket + "/k", uploads="")):
-            self.refused(response, 404, "NoSuchBucket")
+            self.assert_s3_error(response, 404, "NoSuchBucket")
 
     def test_names(self):
         for name in ("ab", "Upper", "a_b", "a..b", "-ab", "ab-", "10.0.0.1", "a" * 64, "admin"):
-            self.refused(self.s3.put("/" + name), 400, "InvalidBucketName")
-        self.refused(self.s3.get("/admin/s3/b" + self.bucket), 400, "InvalidBucketName")
+            self.assert_s3_error(self.s3.put("/" + name), 400, "InvalidBucketName")
+        self.assert_s3_error(self.s3.get("/admin/s3/b" + self.bucket), 400, "InvalidBucketName")
 
     def test_pages_of_buckets(self):
         for name in ("/page-a", "/page-b"):
@@ -59,7 +59,7 @@ class BucketTest(S3Test):
         cluster, s3 = self.cluster, self.s3
         self.expect(cluster.put("/plain/k", "v", Content_Type="a/b"), 201)
         self.assertIn("plain", texts(s3.get("/"), "Buckets/Bucket/Name"))
-        self.has("/plain/k", b"v", {"content-type": "a/b"})
+        self.assert_object("/plain/k", b"v", {"content-type": "a/b"})
         self.ok(s3.put("/plain/k", b""))
         self.assertEqual(self.ok(cluster.get("/plain/k")).body, b"")
         # Unlike S3, the native API does not overwrite by default.
@@ -83,18 +83,18 @@ class BucketTest(S3Test):
         # A request for a setting, a range or a part never changes or deletes the object itself.
         for name in ("website", "encryption", "logging", "attributes"):
             for path in (bucket, key):
-                self.refused(s3.put(path, b"<x/>", **{name: ""}), 501, "NotImplemented")
+                self.assert_s3_error(s3.put(path, b"<x/>", **{name: ""}), 501, "NotImplemented")
                 # Deleting these two settings of a bucket succeeds, although they are not set.
                 unset = path == bucket and name in ("website", "encryption")
                 self.expect(s3.delete(path, **{name: ""}), 204 if unset else 501)
-        self.refused(s3.put(key, b"w", {"Content-Range": "bytes 1-1/2"}), 501, "NotImplemented")
-        self.refused(s3.put(key, b"", x_amz_copy_source="a/b"), 404, "NoSuchBucket")
-        self.refused(s3.put(key, b"w", partNumber=1), 404, "NoSuchUpload")
-        self.refused(s3.delete(key, uploadId=""), 404, "NoSuchUpload")
-        self.refused(s3.delete(key, versionId="3"), 400, "InvalidArgument")
+        self.assert_s3_error(s3.put(key, b"w", {"Content-Range": "bytes 1-1/2"}), 501, "NotImplemented")
+        self.assert_s3_error(s3.put(key, b"", x_amz_copy_source="a/b"), 404, "NoSuchBucket")
+        self.assert_s3_error(s3.put(key, b"w", partNumber=1), 404, "NoSuchUpload")
+        self.assert_s3_error(s3.delete(key, uploadId=""), 404, "NoSuchUpload")
+        self.assert_s3_error(s3.delete(key, versionId="3"), 400, "InvalidArgument")
 
         # A request for a bucket's setting gets that setting, and not a listing.
-        self.refused(s3.get(bucket, policy=""), 404, "NoSuchBucketPolicy")
+        self.assert_s3_error(s3.get(bucket, policy=""), 404, "NoSuchBucketPolicy")
         self.assertIn(b"<LocationConstraint", s3.get(bucket, location="").body)
         self.assertIn(b"<VersioningConfiguration", s3.get(bucket, versioning="").body)
 
@@ -103,7 +103,7 @@ class BucketTest(S3Test):
             self.ok(s3.put(path, self.ok(s3.get(path, acl="")).body, acl=""))
             self.ok(s3.put(path, None, {"x-amz-acl": "private"}, acl=""))
             self.expect(s3.put(path, None, {"x-amz-acl": "log-delivery-write"}, acl=""), 501)
-        self.has(key, b"v")
+        self.assert_object(key, b"v")
 
     def list_all_pages(self, kind, marker, **query):
         """Returns the entries after `marker` as pairs of a name and whether it is a folder."""
@@ -166,7 +166,7 @@ class BucketTest(S3Test):
         self.assertTrue(text(s3.get(bucket, list_type=2, fetch_owner="true"), "Contents/Owner/ID"))
         self.assertEqual(self.list_all_pages("v1", "", max_keys=0), [])
         for query in ({"max_keys": "x"}, {"max_keys": -1}, {"continuation_token": "!"}):
-            self.refused(s3.get(bucket, list_type=2, **query), 400, "InvalidArgument")
+            self.assert_s3_error(s3.get(bucket, list_type=2, **query), 400, "InvalidArgument")
 
     def test_delete_many(self):
         s3, bucket = self.s3, self.bucket
@@ -177,9 +177,9 @@ class BucketTest(S3Test):
         # A request is refused if it is malformed, has more than 1,000 keys or has a wrong digest.
         for body in (delete_document(["stays", *names]), delete_document(["stays"])[:-1], b"",
                      b"<!DOCTYPE Delete>" + delete_document(["stays"]), delete_document([""])):
-            self.refused(s3.post(bucket, body, delete=""), 400, "MalformedXML")
-        self.refused(s3.post(bucket, delete_document(["stays"]), {"Content-MD5": b64(bytes(16))},
-                             delete=""), 400, "BadDigest")
+            self.assert_s3_error(s3.post(bucket, body, delete=""), 400, "MalformedXML")
+        self.assert_s3_error(s3.post(bucket, delete_document(["stays"]), {"Content-MD5": b64(bytes(16))},
+                                     delete=""), 400, "BadDigest")
 
         # Every named key is reported as deleted, except in quiet mode.
         response = self.ok(s3.post(bucket, delete_document(names), delete=""))
@@ -198,7 +198,7 @@ class ValueTest(S3Test):
         for size in (0, 1, 65536, 65537, 0, 2 * MIB):
             response = self.ok(self.s3.put(key, PART[:size], FIELDS, x_id="PutObject"))
             self.assertEqual(response.headers["etag"], etag(PART[:size]))
-            self.has(key, PART[:size], {**FIELDS, "etag": etag(PART[:size])})
+            self.assert_object(key, PART[:size], {**FIELDS, "etag": etag(PART[:size])})
             self.assertEqual(self.s3.head(key).headers["content-length"], str(size))
         self.assertEqual(self.s3.head(key, response_content_type="a/b").headers["content-type"], "a/b")
         # A parameter that overrides a header of the response cannot inject another header.
@@ -212,27 +212,27 @@ class ValueTest(S3Test):
         # The longest bucket name, the longest key and the most metadata work together.
         self.ok(s3.put("/" + "b" * 63))
         self.ok(s3.put(key, b"v", most_headers))
-        self.has(key, b"v", most_headers)
+        self.assert_object(key, b"v", most_headers)
         self.ok(s3.copy(key, key, REPLACE))
         self.put_in_parts(key, [b"w"], most_headers)
-        self.has(key, b"w", most_headers)
+        self.assert_object(key, b"w", most_headers)
 
         # Anything beyond the limits is refused.
-        self.refused(s3.put(key + "x", b"v"), 400, "KeyTooLongError")
-        self.refused(s3.put(key, b"v", {"x-amz-meta-a": "v" * 2048}), 400, "MetadataTooLarge")
-        self.refused(s3.put(key), 411, "MissingContentLength")  # This PUT has no Content-Length.
-        self.refused(s3.get(self.bucket + "/\0"), 400, "InvalidURI")
+        self.assert_s3_error(s3.put(key + "x", b"v"), 400, "KeyTooLongError")
+        self.assert_s3_error(s3.put(key, b"v", {"x-amz-meta-a": "v" * 2048}), 400, "MetadataTooLarge")
+        self.assert_s3_error(s3.put(key), 411, "MissingContentLength")  # This PUT has no Content-Length.
+        self.assert_s3_error(s3.get(self.bucket + "/\0"), 400, "InvalidURI")
 
     def test_ranges_and_conditions(self):
         s3, key, tag = self.s3, self.bucket + "/k", etag(b"012345")
-        self.refused(s3.get(key), 404, "NoSuchKey")
-        self.refused(s3.put(key, b"v", {"If-Match": tag}), 404, "NoSuchKey")
+        self.assert_s3_error(s3.get(key), 404, "NoSuchKey")
+        self.assert_s3_error(s3.put(key, b"v", {"If-Match": tag}), 404, "NoSuchKey")
         self.ok(s3.put(key, b"012345", {"If-None-Match": "*"}))
 
         # A range is served unless it begins after the end.
         for asked, body in (("1-2", b"12"), ("4-", b"45"), ("-1", b"5"), ("0-99", b"012345")):
             self.assertEqual(self.expect(s3.get(key, {"Range": "bytes=" + asked}), 206).body, body)
-        self.refused(s3.get(key, {"Range": "bytes=6-"}), 416, "InvalidRange")
+        self.assert_s3_error(s3.get(key, {"Range": "bytes=6-"}), 416, "InvalidRange")
 
         # GET and CopyObject evaluate the same conditions, but a copy fails with 412 instead of 304.
         for name, value, status in (
@@ -247,39 +247,39 @@ class ValueTest(S3Test):
         # A PUT whose condition fails is refused before its body is sent.
         for fields in ({"If-None-Match": "*"}, {"If-None-Match": tag}, {"If-Match": "x"}):
             with s3.begin("PUT", key, b"v", {"Expect": "100-continue", **fields}) as connection:
-                self.refused(connection.answer(), 412, "PreconditionFailed")
+                self.assert_s3_error(connection.answer(), 412, "PreconditionFailed")
 
         # PUT and DELETE compare If-Match with the current ETag. An empty object has no valid range.
         self.ok(s3.put(key, b"", {"If-Match": tag}))
-        self.refused(s3.get(key, {"Range": "bytes=0-"}), 416, "InvalidRange")
-        self.refused(s3.delete(key, {"If-Match": tag}), 412, "PreconditionFailed")
+        self.assert_s3_error(s3.get(key, {"Range": "bytes=0-"}), 416, "InvalidRange")
+        self.assert_s3_error(s3.delete(key, {"If-Match": tag}), 412, "PreconditionFailed")
         self.expect(s3.delete(key, {"If-Match": etag(b"")}), 204)
-        self.refused(s3.delete(key, {"If-Match": etag(b"")}), 404, "NoSuchKey")
+        self.assert_s3_error(s3.delete(key, {"If-Match": etag(b"")}), 404, "NoSuchKey")
 
     def test_copies(self):
         s3, key, copy = self.s3, self.bucket + "/a +?%", self.bucket + "/copy"
-        self.refused(s3.copy(key, copy), 404, "NoSuchKey")
-        self.refused(s3.copy("/nowhere/k", copy), 404, "NoSuchBucket")
-        self.refused(s3.copy("/admin/s3/b" + self.bucket, copy), 400, "InvalidArgument")
+        self.assert_s3_error(s3.copy(key, copy), 404, "NoSuchKey")
+        self.assert_s3_error(s3.copy("/nowhere/k", copy), 404, "NoSuchBucket")
+        self.assert_s3_error(s3.copy("/admin/s3/b" + self.bucket, copy), 400, "InvalidArgument")
 
         # A copy keeps the headers. A copy onto itself must replace them.
         for value in (b"", PART[:MIB]):
             self.ok(s3.put(key, value, FIELDS))
             self.assertEqual(text(s3.copy(key[1:], copy), "ETag"), etag(value))
-            self.has(copy, value, FIELDS)
-            self.refused(s3.copy(key, key), 400, "InvalidRequest")
+            self.assert_object(copy, value, FIELDS)
+            self.assert_s3_error(s3.copy(key, key), 400, "InvalidRequest")
             self.ok(s3.copy(key, key, {**REPLACE, "x-amz-meta-new": "1"}))
-            self.has(key, value, {"x-amz-meta-new": "1", "x-amz-meta-mtime": None})
+            self.assert_object(key, value, {"x-amz-meta-new": "1", "x-amz-meta-mtime": None})
 
     def test_copy_onto_itself_undoes_no_write(self):
         key = self.bucket + "/k"
         self.ok(self.s3.put(key, b"old"))
-        writer = self.held(key, b"new")
+        writer = self.put_all_but_last_byte(key, b"new")
         with self.s3.begin("PUT", key, None, {"x-amz-copy-source": key, **REPLACE}) as copier:
-            self.has(key, b"old")
+            self.assert_object(key, b"old")
             self.ok(writer.send(b"w").answer())  # This is the last byte of b"new".
             self.expect(copier.answer(), 200, 503)
-        self.has(key, b"new")
+        self.assert_object(key, b"new")
 
     def test_bad_checksums_store_nothing(self):
         for value in (b"", b"v", PART[:MIB]):
@@ -288,7 +288,7 @@ class ValueTest(S3Test):
                     ("Content-MD5", "", "InvalidDigest"),
                     ("x-amz-checksum-crc32", b64(b"1234"), "BadDigest"),
                     ("x-amz-content-sha256", sha256(b"x"), "XAmzContentSHA256Mismatch")):
-                self.refused(self.s3.put(self.bucket + "/k", value, {name: wrong}), 400, code)
+                self.assert_s3_error(self.s3.put(self.bucket + "/k", value, {name: wrong}), 400, code)
         self.expect(self.s3.get(self.bucket + "/k"), 404)
         self.assertEqual(files_of(self.cluster, self.bucket), [])
 
@@ -302,10 +302,10 @@ class ValueTest(S3Test):
                   "Content-MD5": b64(hashlib.md5(value).digest())}
 
         # A truncated body is refused. A complete body may be wrapped in HTTP chunks as well.
-        self.refused(s3.put(key, body[:-99], fields), 400, "IncompleteBody")
+        self.assert_s3_error(s3.put(key, body[:-99], fields), 400, "IncompleteBody")
         self.ok(s3.put(key, b"%x\r\n%s\r\n0\r\n\r\n" % (len(body), body),
                        {**fields, "Transfer-Encoding": "chunked"}))
-        self.has(key, value, {"content-encoding": "gzip", name: None})
+        self.assert_object(key, value, {"content-encoding": "gzip", name: None})
 
         # The checksum is returned on request, but not with a range.
         mode = {"x-amz-checksum-mode": "ENABLED"}
@@ -331,7 +331,7 @@ class ValueTest(S3Test):
             # Exactly one conditional write wins.
             statuses = list(pool.map(create, values))
             self.assertEqual(sorted(statuses), [200] + [412] * 7)
-            self.has(key, values[statuses.index(200)])
+            self.assert_object(key, values[statuses.index(200)])
 
             # Readers never see a mixture of two writes.
             self.assertTrue(all(pool.map(write_and_read, values * 3)))
@@ -342,7 +342,7 @@ class ValueTest(S3Test):
 
         # Clients leave during uploads, a deletion, a copy and downloads. The object stays as it is.
         for value in (b"short", bytes(MIB)):
-            self.held(key, value).close()
+            self.put_all_but_last_byte(key, value).close()
         body = delete_document(["k"]) + b" "
         s3.begin("POST", self.bucket, body, delete="").send(body[:-1]).close()
         s3.begin("PUT", key + "2", None, {"x-amz-copy-source": key}).close()
@@ -350,7 +350,7 @@ class ValueTest(S3Test):
             s3.begin("GET", path).close()
             with s3.begin("GET", path) as connection:
                 connection.head()
-        self.has(key, PART)
+        self.assert_object(key, PART)
         self.expect(s3.delete(key), 204)
 
 
@@ -358,19 +358,19 @@ class PauseTest(S3Test):
     """An upload that pauses does not block other writes to its key."""
 
     def test_the_upload_that_ends_last_wins(self):
-        cluster = self.store()
+        cluster = self.start_s3_store()
         values = {self.bucket + "/" + name: PART[:size] for name, size in (
             ("alone", MIB), ("new", MIB), ("small", 9), ("old", MIB))}
         self.ok(self.s3.put(self.bucket + "/old", b"before"))
 
         # Uploads that have not sent their last byte do not block other writers.
-        writers = {key: self.held(key, value, FIELDS) for key, value in values.items()}
-        second = self.held(self.bucket + "/old", b"second")
+        writers = {key: self.put_all_but_last_byte(key, value, FIELDS) for key, value in values.items()}
+        second = self.put_all_but_last_byte(self.bucket + "/old", b"second")
         for key in list(values)[1:]:
             self.ok(self.s3.put(key, b"between"))
-            self.has(key, b"between")
+            self.assert_object(key, b"between")
         self.ok(second.send(b"d").answer())  # This is the last byte of b"second".
-        self.has(self.bucket + "/old", b"second")
+        self.assert_object(self.bucket + "/old", b"second")
 
         # They replace the other writers' objects when they finish.
         for key, value in values.items():
@@ -380,27 +380,27 @@ class PauseTest(S3Test):
         # The headers are those of the last writer, and no extra file remains.
         cluster.wait_idle()
         for key, value in values.items():
-            self.has(key, value, {**FIELDS, "etag": etag(value)})
+            self.assert_object(key, value, {**FIELDS, "etag": etag(value)})
             self.assertEqual(len(files_of(cluster, key)), 3)  # These are the three replicas.
 
     def test_a_paused_upload_fails_after_a_conflicting_change(self):
-        self.store(volumes=2)
+        self.start_s3_store(volumes=2)
         s3, value = self.s3, PART[:MIB]
         made, changed, deleted, abandoned = keys = [self.bucket + "/%d" % number for number in range(4)]
         for key in (changed, deleted):
             self.ok(s3.put(key, b"before"))
 
         # Each upload comes with the status that it must get in the end.
-        writers = [(self.held(made, value, {"If-None-Match": "*"}), 412),
-                   (self.held(changed, value, {"If-Match": etag(b"before")}), 412),
-                   (self.held(deleted, value), 503)]
+        writers = [(self.put_all_but_last_byte(made, value, {"If-None-Match": "*"}), 412),
+                   (self.put_all_but_last_byte(changed, value, {"If-Match": etag(b"before")}), 412),
+                   (self.put_all_but_last_byte(deleted, value), 503)]
 
         # The keys change while the uploads are in progress, so none of the uploads replaces the newer object.
-        with self.held(abandoned, value):
+        with self.put_all_but_last_byte(abandoned, value):
             self.expect(s3.delete(deleted), 204)
             for key in keys:
                 self.ok(s3.put(key, b"between"))
         for writer, status in writers:
             self.expect(writer.send(value[-1:]).answer(), status)
         for key in keys:
-            self.has(key, b"between")
+            self.assert_object(key, b"between")

@@ -63,8 +63,8 @@ def completion_document(algorithm, checksums):
 class Checksums(S3Test):
     def upload_parts(self, key, algorithm, kind):
         """Returns an open upload of PARTS, and the checksums of those."""
-        upload = self.upload(key, (), {"x-amz-checksum-algorithm": algorithm,
-                                       "x-amz-checksum-type": kind})
+        upload = self.begin_multipart(key, (), {"x-amz-checksum-algorithm": algorithm,
+                                                "x-amz-checksum-type": kind})
         checksums = [checksum(algorithm, part) for part in PARTS]
         for number, part in enumerate(PARTS, 1):
             headers = {header(algorithm): checksum(algorithm, part)}
@@ -100,11 +100,11 @@ class ChecksumTest(Checksums):
             body = completion_document(algorithm, checksums)
 
             # A wrong checksum, part, size or algorithm stores nothing, and keeps the upload.
-            self.refused(complete(body, {header(algorithm): wrong}), 400, "BadDigest")
-            self.refused(complete(completion_document(algorithm, [checksums[0], wrong])), 400, "InvalidPart")
-            self.refused(complete(body, {"x-amz-mp-object-size": 7}), 400, "InvalidRequest")
-            self.refused(complete(body, {header("SHA1"): checksum("SHA1", WHOLE)}), 400,
-                         "InvalidRequest")
+            self.assert_s3_error(complete(body, {header(algorithm): wrong}), 400, "BadDigest")
+            self.assert_s3_error(complete(completion_document(algorithm, [checksums[0], wrong])), 400, "InvalidPart")
+            self.assert_s3_error(complete(body, {"x-amz-mp-object-size": 7}), 400, "InvalidRequest")
+            self.assert_s3_error(complete(body, {header("SHA1"): checksum("SHA1", WHOLE)}), 400,
+                                 "InvalidRequest")
             self.assertEqual(files_of(self.cluster, key), [])
             listed = self.s3.get(key, uploadId=upload)
             self.assertEqual(texts(listed, "Part/Checksum" + algorithm), checksums)
@@ -114,20 +114,20 @@ class ChecksumTest(Checksums):
             for _ in range(2):
                 response = complete(body, {header(algorithm): right, "x-amz-mp-object-size": len(WHOLE)})
                 self.assertEqual(text(self.ok(response), "Checksum" + algorithm), right)
-            self.refused(complete(body, {header(algorithm): wrong}), 400, "BadDigest")
+            self.assert_s3_error(complete(body, {header(algorithm): wrong}), 400, "BadDigest")
             self.assert_checksum(key, algorithm, right)
 
     def test_parts_that_came_without_checksums(self):
         key = self.bucket + "/k"
-        upload = self.upload(key, PARTS)
+        upload = self.begin_multipart(key, PARTS)
         checksums = [checksum("SHA1", part) for part in PARTS]
         complete = functools.partial(self.s3.post, key, uploadId=upload)
 
         # Checksums that are first named in the completion are verified too.
-        self.refused(complete(completion_document("SHA1", checksums[::-1])), 400, "InvalidPart")
-        self.refused(complete(completion_document("SHA512", checksums)), 400, "MalformedXML")
+        self.assert_s3_error(complete(completion_document("SHA1", checksums[::-1])), 400, "InvalidPart")
+        self.assert_s3_error(complete(completion_document("SHA512", checksums)), 400, "MalformedXML")
         body = completion_document("SHA1", checksums)
-        self.refused(complete(body, {header("CRC32"): "AAAAAA=="}), 400, "BadDigest")
+        self.assert_s3_error(complete(body, {header("CRC32"): "AAAAAA=="}), 400, "BadDigest")
         self.ok(complete(body, {header("CRC32"): checksum("CRC32", WHOLE)}))
         self.assert_checksum(key, "CRC32", checksum("CRC32", WHOLE))
 
@@ -136,7 +136,7 @@ class ChecksumTest(Checksums):
         self.ok(s3.put(source, b"value", {header("CRC32"): checksum("CRC32", b"value")}))
 
         # A copy with a wrong checksum is not stored.
-        self.refused(s3.copy(source, key, {header("CRC32"): "AAAAAA=="}), 400, "BadDigest")
+        self.assert_s3_error(s3.copy(source, key, {header("CRC32"): "AAAAAA=="}), 400, "BadDigest")
         self.expect(s3.head(key), 404)
 
         # A copy keeps the source's checksum, or gets one with the requested algorithm.
@@ -146,7 +146,7 @@ class ChecksumTest(Checksums):
             self.assert_checksum(key, algorithm, checksum(algorithm, b"value"))
 
         # A copied part gets the checksum of its range.
-        upload = self.upload(key, (), {"x-amz-checksum-algorithm": "SHA256"})
+        upload = self.begin_multipart(key, (), {"x-amz-checksum-algorithm": "SHA256"})
         response = s3.copy(source, key, {"x-amz-copy-source-range": "bytes=1-3"}, uploadId=upload,
                            partNumber=1)
         self.assertEqual(text(self.ok(response), "ChecksumSHA256"), checksum("SHA256", b"alu"))
@@ -160,7 +160,7 @@ class ChecksumTest(Checksums):
     def test_what_cannot_be_verified_is_refused(self):
         s3, key, source = self.s3, self.bucket + "/k", self.bucket + "/source"
         self.ok(s3.put(source, b"v"))
-        upload = self.upload(key, [b"v"])
+        upload = self.begin_multipart(key, [b"v"])
 
         # Every kind of write refuses an unknown algorithm, or a trailer that cannot arrive.
         for fields in ({header("XXHASH64"): "AAAAAAAAAAA="}, {"x-amz-checksum-algorithm": "NEW"},
@@ -175,7 +175,7 @@ class ChecksumTest(Checksums):
 
         # A trailer is verified even if it was not announced.
         unannounced = b"1\r\nv\r\n0\r\nx-amz-checksum-crc32:AAAAAA==\r\n\r\n"
-        self.refused(s3.put(key, unannounced, STREAMING), 400, "BadDigest")
+        self.assert_s3_error(s3.put(key, unannounced, STREAMING), 400, "BadDigest")
         self.assertEqual(texts(s3.get(self.bucket), "Contents/Key"), ["source"])
 
     def test_framing_is_never_stored(self):
@@ -183,7 +183,7 @@ class ChecksumTest(Checksums):
         for fields in ({"Content-Encoding": "aws-chunked"}, {"x-amz-decoded-content-length": 1}):
             response = self.s3.put(self.bucket + "/k", b"1\r\nv\r\n0\r\n\r\n",
                                    {"x-amz-content-sha256": "UNSIGNED-PAYLOAD", **fields})
-            self.refused(response, 400, "InvalidRequest")
+            self.assert_s3_error(response, 400, "InvalidRequest")
         self.expect(self.s3.head(self.bucket + "/k"), 404)
 
 
@@ -198,7 +198,7 @@ class RebuildTest(Checksums):
 
     def test_a_pause_before_the_trailer(self):
         """For some sizes of the stored headers, adding the checksum moves them in memory."""
-        cluster = self.store()
+        cluster = self.start_s3_store()
         name, value = header("SHA256"), checksum("SHA256", b"data")
         data, trailer = b"4\r\ndata\r\n", ("0\r\n%s:%s\r\n\r\n" % (name, value)).encode()
 
@@ -218,11 +218,11 @@ class RebuildTest(Checksums):
             # 409 while the key is locked, and then 404 because the object does not exist yet.
             self.soon(lambda key=key: cluster.request("UNLINK", key), 404)
             self.ok(connection.send(trailer).answer("PUT"))
-            self.has(key, b"data", stored)
+            self.assert_object(key, b"data", stored)
             self.assert_checksum(key, "SHA256", value)
 
     def test_checksums_in_trailers(self):
-        cluster = self.store()
+        cluster = self.start_s3_store()
         # The master buffers an object of up to 64 KiB, and streams a larger one.
         sizes = (0, 5, 65536, 65537, 1024 * 1024 - 100, 1024 * 1024)
         values = {"%s/%d" % (self.bucket, size): PART[:size] for size in sizes}
@@ -238,11 +238,11 @@ class RebuildTest(Checksums):
         # A rebuild recovers the checksums, whatever the size of the object.
         self.rebuild(cluster)
         for key, value in values.items():
-            self.has(key, value, {"x-amz-meta-owner": "ann"})
+            self.assert_object(key, value, {"x-amz-meta-owner": "ann"})
             self.assert_checksum(key, "CRC32", checksum("CRC32", value))
 
     def test_larder_mv_keeps_a_composite_checksum(self):
-        cluster = self.store()
+        cluster = self.start_s3_store()
         joined, moved = self.bucket + "/joined", self.bucket + "/moved"
         upload, checksums = self.upload_parts(joined, "SHA256", "COMPOSITE")
         self.ok(self.s3.post(joined, completion_document("SHA256", checksums), uploadId=upload))
@@ -255,7 +255,7 @@ class RebuildTest(Checksums):
         self.assertEqual(self.s3.get(moved, partNumber="2").body, PARTS[1])
 
     def test_checksums_survive_a_rebuild(self):
-        cluster = self.store()
+        cluster = self.start_s3_store()
         joined, copy = self.bucket + "/joined", self.bucket + "/copy"
         upload, checksums = self.upload_parts(joined, "SHA256", "COMPOSITE")
         self.ok(self.s3.post(joined, completion_document("SHA256", checksums), uploadId=upload))

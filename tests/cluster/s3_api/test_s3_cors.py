@@ -38,15 +38,15 @@ class Rules(CorsTest):
                                               STOREWIDE, "--s3-domain", "s3.example", volumes=1))
 
     def setUp(self):
-        self.enter(self.cluster.master, account=ROOT)
+        self.use_new_bucket(self.cluster.master, account=ROOT)
 
     def test_rules_replace_the_option_until_they_are_deleted(self):
         self.ok(self.s3.put(self.bucket + "/k", b"v", {"x-amz-meta-a": "1"}))
-        self.refused(self.s3.get(self.bucket, cors=""), 404, "NoSuchCORSConfiguration")
+        self.assert_s3_error(self.s3.get(self.bucket, cors=""), 404, "NoSuchCORSConfiguration")
 
         self.ok(self.configure(rule(APP, "GET", "PUT", ID="first"), encoding="utf-16"))
         self.assertEqual(texts(self.s3.get(self.bucket, cors=""), "CORSRule/AllowedMethod"), ["GET", "PUT"])
-        self.refused(self.preflight(STOREWIDE, "GET"), 403, "AccessForbidden")
+        self.assert_s3_error(self.preflight(STOREWIDE, "GET"), 403, "AccessForbidden")
         self.assertEqual(granted(self.ok(self.s3.get(self.bucket + "/k", {"Origin": STOREWIDE}))), {})
 
         self.expect(self.s3.delete(self.bucket, cors=""), 204)
@@ -68,12 +68,12 @@ class Rules(CorsTest):
         for request in ((APP + ".other", "PUT"), (APP, "DELETE"), (APP, "PUT", "x-amz-date,range"),
                         (APP, "GET", "range")):
             response = self.preflight(*request)
-            self.refused(response, 403, "AccessForbidden")
+            self.assert_s3_error(response, 403, "AccessForbidden")
             self.assertEqual(granted(response), {})
 
         # A request without an origin or a method is malformed.
         for request in ((None, "GET"), (APP, None)):
-            self.refused(self.preflight(*request), 400, "BadRequest")
+            self.assert_s3_error(self.preflight(*request), 400, "BadRequest")
 
     def test_responses_and_errors(self):
         self.ok(self.configure(rule(APP, "GET", ExposeHeader="ETag")))
@@ -106,22 +106,22 @@ class Rules(CorsTest):
         # number.
         for rules in ("", "<", rule(APP), rule(APP, "GET") * 101, rule(APP, "GET", Other="x"),
                       rule(APP, "GET", MaxAgeSeconds="soon")):
-            self.refused(self.configure(rules), 400, "MalformedXML")
+            self.assert_s3_error(self.configure(rules), 400, "MalformedXML")
         # These have an unsupported method, two wildcards, a list as the origin, and invalid headers to
         # expose.
         for rules in (rule(APP, "PATCH"), rule("*.*", "GET"), rule(APP + ", " + APP, "GET"),
                       rule(APP, "GET", ExposeHeader="a\nb: c"), rule(APP, "GET", ExposeHeader="*")):
-            self.refused(self.configure(rules), 400, "InvalidRequest")
+            self.assert_s3_error(self.configure(rules), 400, "InvalidRequest")
         self.expect(self.configure(rule("x" * 70000, "GET")), 400)  # The document may have 64 KiB.
-        self.refused(self.s3.get(self.bucket, cors=""), 404, "NoSuchCORSConfiguration")
+        self.assert_s3_error(self.s3.get(self.bucket, cors=""), 404, "NoSuchCORSConfiguration")
 
 
 class Sharded(CorsTest, ShardsTest):
     def test_forwarded_requests(self):
         store = self.new_store(**with_endpoint(volumes=1))
         store.join([])  # This adds shard 2. All requests go to shard 1.
-        self.enter(store.master)
-        self.refused(self.preflight(APP, "PUT"), 403, "AccessForbidden")
+        self.use_new_bucket(store.master)
+        self.assert_s3_error(self.preflight(APP, "PUT"), 403, "AccessForbidden")
         self.ok(self.configure(rule(APP, "PUT")))
         self.ok(self.preflight(APP, "PUT"))
 

@@ -10,10 +10,10 @@ class RefusalTest(S3Test):
 
         # DeleteObject fails if the key is absent or its condition is false.
         for tag in ("*", etag(b"v")):
-            self.refused(s3.delete(key, {"If-Match": tag}), 404, "NoSuchKey")
+            self.assert_s3_error(s3.delete(key, {"If-Match": tag}), 404, "NoSuchKey")
         self.ok(s3.put(key, b"v"))
-        self.refused(s3.delete(key, {"If-Unmodified-Since": "Sat, 01 Jan 2000 00:00:00 GMT"}), 412,
-                     "PreconditionFailed")
+        self.assert_s3_error(s3.delete(key, {"If-Unmodified-Since": "Sat, 01 Jan 2000 00:00:00 GMT"}), 412,
+                             "PreconditionFailed")
 
         # DeleteObjects reports a failed condition per key, and deletes the key only if the ETag matches.
         tag = "<ETag>%s</ETag>" % etag(b"v")
@@ -32,27 +32,27 @@ class RefusalTest(S3Test):
         for body in (delete_document(["k"], "<DryRun>true</DryRun>"),
                      b"<Delete><Object><Key>k</Key><IfOlder>1</IfOlder></Object></Delete>",
                      b"<Delete><Object><Key>other</Key><Key>k</Key></Object></Delete>"):
-            self.refused(self.s3.post(self.bucket, body, delete=""), 400, "MalformedXML")
-        self.has(self.bucket + "/k", b"v")
+            self.assert_s3_error(self.s3.post(self.bucket, body, delete=""), 400, "MalformedXML")
+        self.assert_object(self.bucket + "/k", b"v")
 
     def test_many_different_names_are_refused_early(self):
         """The refusal comes after the first 8 KiB of a body with 400,000 different XML names."""
         for form in (b"<n%d/>", b"<p%d:Quiet/>", b'<Quiet a%d=""/>'):
             body = b"<Delete>" + b"".join(form % number for number in range(400000))
             with self.s3.begin("POST", self.bucket, body, delete="") as connection:
-                self.refused(connection.send(body[:8192]).answer(), 400, "MalformedXML")
+                self.assert_s3_error(connection.send(body[:8192]).answer(), 400, "MalformedXML")
 
     def test_create_bucket_drops_no_body(self):
         """An upload with the bucket in an unknown host name looks like CreateBucket, and must fail."""
         s3, name = self.s3, "/report.pdf"
         for body in (b"%PDF-1.7", b"<svg/>", bytes(70000)):
             response = s3.put(name, body)
-            self.refused(response, 400, "MalformedXML")
+            self.assert_s3_error(response, 400, "MalformedXML")
             self.assertRegex(text(response, "Message"), "path style.*--s3-domain")
 
         form = b"<CreateBucketConfiguration>%s</CreateBucketConfiguration>"
-        self.refused(s3.put(name, form % b"<Bucket><Type>Directory</Type></Bucket>"), 501,
-                     "NotImplemented")
+        self.assert_s3_error(s3.put(name, form % b"<Bucket><Type>Directory</Type></Bucket>"), 501,
+                             "NotImplemented")
         self.expect(s3.head(name), 404)
         # A real configuration is accepted, and so is an empty body in chunks.
         self.ok(s3.put(name, form % b"<LocationConstraint>eu-west-1</LocationConstraint>"))
@@ -60,12 +60,12 @@ class RefusalTest(S3Test):
 
     def test_conditions_when_an_upload_is_created(self):
         s3, key = self.s3, self.bucket + "/k"
-        self.refused(s3.post(key, None, {"If-Match": '"0"'}, uploads=""), 404, "NoSuchKey")
-        self.upload(key, fields={"If-None-Match": "*", "x-amz-checksum-algorithm": ""})
+        self.assert_s3_error(s3.post(key, None, {"If-Match": '"0"'}, uploads=""), 404, "NoSuchKey")
+        self.begin_multipart(key, fields={"If-None-Match": "*", "x-amz-checksum-algorithm": ""})
         tag = self.ok(s3.put(key, b"v")).headers["etag"]
-        self.upload(key, fields={"If-Match": tag})
+        self.begin_multipart(key, fields={"If-Match": tag})
         for condition in {"If-None-Match": "*"}, {"If-Match": '"0"'}:
-            self.refused(s3.post(key, None, condition, uploads=""), 412, "PreconditionFailed")
+            self.assert_s3_error(s3.post(key, None, condition, uploads=""), 412, "PreconditionFailed")
 
     def test_a_refused_request_writes_no_bucket_marker(self):
         """A marker is an internal object which records that a bucket exists. A bucket that the native API has
@@ -84,9 +84,9 @@ class RefusalTest(S3Test):
     def test_delete_bucket_aborts_its_uploads(self):
         # The name of this other bucket begins with that of the deleted bucket. Its upload must survive.
         self.ok(self.s3.put(self.bucket + "x"))
-        neighbour = self.upload(self.bucket + "x/k")
+        neighbour = self.begin_multipart(self.bucket + "x/k")
         for name in "abc":
-            self.upload(self.bucket + "/" + name, [b"part"])
+            self.begin_multipart(self.bucket + "/" + name, [b"part"])
 
         self.expect(self.s3.delete(self.bucket), 204)
         self.ok(self.s3.put(self.bucket))

@@ -36,7 +36,7 @@ class DetailTest(LockTest):
         cls.cluster = Cluster(**with_endpoint("--credentials", file_with("%s %s admin\n" % ROOT), volumes=1))
 
     def setUp(self):
-        self.enter(self.cluster.master, account=ROOT)
+        self.use_new_bucket(self.cluster.master, account=ROOT)
 
     def test_a_missing_key_or_bucket_gets_the_usual_message(self):
         for host in (None, "s3.store.test"):
@@ -69,12 +69,12 @@ class DetailTest(LockTest):
             self.assertRegex(text(response, "Message"), rf"^{usual}.* \(.+\)$")
 
     def test_aborting_a_completed_upload_keeps_its_object(self):
-        upload = self.upload(self.object_key)
+        upload = self.begin_multipart(self.object_key)
         self.ok(self.s3.put(self.object_key, b"v", uploadId=upload, partNumber=1))
         self.ok(self.s3.complete(self.object_key, upload, [b"v"]))
 
         self.expect(self.s3.delete(self.object_key, uploadId=upload), 204)
-        self.has(self.object_key, b"v")
+        self.assert_object(self.object_key, b"v")
 
     def test_the_checksum_of_a_part(self):
         for kind in ("COMPOSITE", "FULL_OBJECT"):
@@ -94,16 +94,16 @@ class DetailTest(LockTest):
                          ["bytes 0-4/5", crc32(b"value"), "FULL_OBJECT"])
 
         # Part numbers end at 10,000. Part 1 of an empty object has no range, so it gets 200 instead of 206.
-        self.refused(self.s3.get(self.object_key, partNumber=10001), 400, "InvalidArgument")
+        self.assert_s3_error(self.s3.get(self.object_key, partNumber=10001), 400, "InvalidArgument")
         self.ok(self.s3.put(self.object_key, b""))
         self.ok(self.s3.get(self.object_key, partNumber=1))
 
     def test_a_part_with_another_algorithm(self):
         self.put()
-        part = {"uploadId": self.upload(self.object_key, (), {ALGORITHM: "CRC32"}), "partNumber": 1}
+        part = {"uploadId": self.begin_multipart(self.object_key, (), {ALGORITHM: "CRC32"}), "partNumber": 1}
         sha256 = {"x-amz-checksum-sha256": b64(hashlib.sha256(b"value").digest())}
-        self.refused(self.s3.put(self.object_key, b"value", sha256, **part), 400, "InvalidRequest")
-        self.refused(self.s3.copy(self.object_key, self.object_key, sha256, **part), 400, "InvalidRequest")
+        self.assert_s3_error(self.s3.put(self.object_key, b"value", sha256, **part), 400, "InvalidRequest")
+        self.assert_s3_error(self.s3.copy(self.object_key, self.object_key, sha256, **part), 400, "InvalidRequest")
         self.ok(self.s3.put(self.object_key, b"value", {CRC32: crc32(b"value")}, **part))
 
     def test_parameters_of_listings(self):
@@ -112,8 +112,8 @@ class DetailTest(LockTest):
                          (self.bucket[1:], ["us-east-1"]))
         self.assertIsNone(text(self.ok(self.s3.get("/")), "Prefix"))
         for count in (0, 10001):
-            self.refused(self.s3.get("/", max_buckets=count), 400, "InvalidArgument")
-        self.refused(self.s3.get(self.bucket, encoding_type="base64"), 400, "InvalidArgument")
+            self.assert_s3_error(self.s3.get("/", max_buckets=count), 400, "InvalidArgument")
+        self.assert_s3_error(self.s3.get(self.bucket, encoding_type="base64"), 400, "InvalidArgument")
 
     def test_repeated_headers_are_joined(self):
         signed = self.s3.request_head("PUT", self.object_key, b"v",
@@ -122,25 +122,25 @@ class DetailTest(LockTest):
         sent = signed.replace(b"a,b", b"a\r\nX-Amz-Meta-Tag: b").replace(b"c,d", b"c\r\nCache-Control: d")
         with Raw(self.s3.port, 60) as connection:
             self.ok(connection.send(sent + b"v").answer())
-        self.has(self.object_key, b"v", {"x-amz-meta-tag": "a,b", "cache-control": "c,d"})
+        self.assert_object(self.object_key, b"v", {"x-amz-meta-tag": "a,b", "cache-control": "c,d"})
 
     def test_invalid_names_of_attributes_are_refused(self):
         self.put()
         for names in (None, "", "Colour", "ETag,Colour", "ETags"):
             fields = {} if names is None else {"x-amz-object-attributes": names}
-            self.refused(self.s3.get(self.object_key, fields, attributes=""), 400, "InvalidArgument")
+            self.assert_s3_error(self.s3.get(self.object_key, fields, attributes=""), 400, "InvalidArgument")
         response = self.s3.get(self.object_key, {"x-amz-object-attributes": "ETag, ObjectSize"},
                                attributes="")
         self.assertEqual(text(self.ok(response), "ObjectSize"), "5")
 
     def test_a_malformed_presigned_url(self):
         for expires in ("soon", "1h"):
-            self.refused(self.s3.get(self.object_key, expires=expires), 400,
-                         "AuthorizationQueryParametersError")
+            self.assert_s3_error(self.s3.get(self.object_key, expires=expires), 400,
+                                 "AuthorizationQueryParametersError")
 
     def test_a_retention_date_without_a_zone_is_utc(self):
         self.put()
-        self.ok(self.retain("GOVERNANCE", "2140-01-02T03:04:05"))
+        self.ok(self.put_retention("GOVERNANCE", "2140-01-02T03:04:05"))
         self.assertEqual(self.lock_of(self.object_key)[1], "2140-01-02T03:04:05.000Z")
 
     def test_a_policy_from_minio(self):
@@ -158,7 +158,7 @@ class DetailTest(LockTest):
                                     ("logging", "BucketLoggingStatus", "LoggingEnabled")):
             self.ok(self.s3.put(self.bucket, ("<%s/>" % root).encode(), **{name: ""}))
             document = "<{0}><{1}/></{0}>".format(root, content).encode()
-            self.refused(self.s3.put(self.bucket, document, **{name: ""}), 501, "NotImplemented")
+            self.assert_s3_error(self.s3.put(self.bucket, document, **{name: ""}), 501, "NotImplemented")
 
         size = {"x-amz-transition-default-minimum-object-size": "varies_by_storage_class"}
         self.ok(self.s3.put(self.bucket, lifecycle(abort(1)), size, lifecycle=""))
@@ -183,9 +183,9 @@ class ListingTest(ShardedS3Test):
         """Every kind of listing names the checksum algorithm of the entries that have one."""
         for key in keys:
             self.ok(self.s3.put(key, b"v", {CRC32: crc32(b"v")}))
-            self.upload(key, (), {ALGORITHM: "SHA256"})
+            self.begin_multipart(key, (), {ALGORITHM: "SHA256"})
         self.ok(self.s3.put(self.bucket + "/without", b"v"))
-        self.upload(self.bucket + "/without")
+        self.begin_multipart(self.bucket + "/without")
 
         for query, element, algorithm, kind in (({}, "Contents", "CRC32", "FULL_OBJECT"),
                                                 ({"list_type": 2}, "Contents", "CRC32", "FULL_OBJECT"),

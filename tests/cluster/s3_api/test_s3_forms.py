@@ -1,7 +1,7 @@
 """Uploads from HTML forms (PostObject).
 
 signed() returns the fields of a valid form for the key "k". submit() posts fields and a file, by default
-b"content", to `self.bucket` without any other authentication. has() checks an object with a GET.
+b"content", to `self.bucket` without any other authentication. assert_object() checks an object with a GET.
 """
 import hashlib
 import hmac
@@ -72,7 +72,7 @@ class Forms(FormTest):
         cls.cluster = Cluster(**with_endpoint("--credentials", credentials, "--s3-domain", "s3.example"))
 
     def setUp(self):
-        self.enter(self.cluster.master, account=ROOT)
+        self.use_new_bucket(self.cluster.master, account=ROOT)
 
     def test_both_signature_versions(self):
         for fields in (self.signed(), {"key": "k", **sign_v2(self.policy())}):
@@ -80,27 +80,27 @@ class Forms(FormTest):
                 response = self.expect(self.submit(fields, content, after=part("submit", "Upload")), 204)
                 self.assertEqual(response.headers["etag"], etag(content))
                 self.assertEqual(response.headers["location"], "http://%s%s/k" % (self.s3.host, self.bucket))
-                self.has(self.bucket + "/k", content)
+                self.assert_object(self.bucket + "/k", content)
 
     def test_signatures_and_permissions(self):
         for sign in (self.signed, lambda account: {"key": "k", **sign_v2(self.policy(), account)}):
-            self.refused(self.submit(sign(account=("root", "wrong"))), 403, "SignatureDoesNotMatch")
-            self.refused(self.submit(sign(account=("nobody", "x"))), 403, "InvalidAccessKeyId")
-            self.refused(self.submit(sign(account=READER)), 403, "AccessDenied")
+            self.assert_s3_error(self.submit(sign(account=("root", "wrong"))), 403, "SignatureDoesNotMatch")
+            self.assert_s3_error(self.submit(sign(account=("nobody", "x"))), 403, "InvalidAccessKeyId")
+            self.assert_s3_error(self.submit(sign(account=READER)), 403, "AccessDenied")
             fields = sign(account=ROOT)
             for missing in fields:
                 rest = {name: value for name, value in fields.items() if name != missing}
-                self.refused(self.submit(rest), 400, "InvalidArgument")
-        self.refused(self.s3.get(self.bucket + "/k"), 404, "NoSuchKey")
+                self.assert_s3_error(self.submit(rest), 400, "InvalidArgument")
+        self.assert_s3_error(self.s3.get(self.bucket + "/k"), 404, "NoSuchKey")
 
     def test_anonymous_forms(self):
-        self.refused(self.submit({"key": "k"}), 403, "AccessDenied")
+        self.assert_s3_error(self.submit({"key": "k"}), 403, "AccessDenied")
         # A page on another site must not be able to use a password that the browser has remembered.
         with_password = {**FORM, **basic(":".join(ROOT)), "Origin": "https://elsewhere.test"}
-        self.refused(self.post(body_of({"key": "k"}), with_password), 403, "AccessDenied")
+        self.assert_s3_error(self.post(body_of({"key": "k"}), with_password), 403, "AccessDenied")
         self.ok(self.s3.put("/dropbox"))
         self.expect(self.post(body_of({"key": "k"}), path="/dropbox"), 204)
-        self.has("/dropbox/k", b"content")
+        self.assert_object("/dropbox/k", b"content")
 
     def test_acls_and_bucket_policies(self):
         anonymous = endpoint_of(self.cluster.master)
@@ -112,7 +112,7 @@ class Forms(FormTest):
                                                 "x-amz-object-ownership": "ObjectWriter"}))
         self.expect(self.submit({"key": "k", "acl": "public-read"}), 204)
         self.ok(self.s3.put(self.bucket, None, {"x-amz-acl": "private"}, acl=""))
-        self.refused(self.submit({"key": "k"}), 403, "AccessDenied")
+        self.assert_s3_error(self.submit({"key": "k"}), 403, "AccessDenied")
         self.assertEqual(self.ok(anonymous.get(self.bucket + "/k")).body, b"content")
 
         # A policy can allow an unsigned form, and deny a signed one.
@@ -122,7 +122,7 @@ class Forms(FormTest):
         policy = json.dumps({"Version": "2012-10-17", "Statement": statements}).encode()
         self.expect(self.s3.put(self.bucket, policy, policy=""), 204)
         self.expect(self.submit({"key": "Allow/k"}), 204)
-        self.refused(self.submit(self.signed(key="Deny/k")), 403, "AccessDenied")
+        self.assert_s3_error(self.submit(self.signed(key="Deny/k")), 403, "AccessDenied")
 
     def test_conditions(self):
         fields = self.signed(["StArTs-WiTh", "$CoNtEnT-tYpE", "image/"], ["eq", "$x-amz-meta-a", "1"],
@@ -131,15 +131,15 @@ class Forms(FormTest):
         # The policy does not allow another key, a field that it does not name, or another bucket. Names
         # ignore case, so "KEY" is a duplicate of "key".
         for change in ({"key": "other"}, {"extra": "x"}, {"bucket": "other"}):
-            self.refused(self.submit({**fields, **change}), 403, "AccessDenied")
-        self.refused(self.submit({**fields, "KEY": "other"}), 400, "InvalidArgument")
-        self.refused(self.post(body_of(fields), path="/dropbox"), 403, "AccessDenied")
+            self.assert_s3_error(self.submit({**fields, **change}), 403, "AccessDenied")
+        self.assert_s3_error(self.submit({**fields, "KEY": "other"}), 400, "InvalidArgument")
+        self.assert_s3_error(self.post(body_of(fields), path="/dropbox"), 403, "AccessDenied")
         self.expect(self.submit(fields), 204)
-        self.has(self.bucket + "/up/k", b"content", {"content-type": "image/png", "x-amz-meta-a": "1"})
+        self.assert_object(self.bucket + "/up/k", b"content", {"content-type": "image/png", "x-amz-meta-a": "1"})
 
     def test_a_malformed_or_expired_policy_is_refused(self):
-        self.refused(self.submit({"key": "k", **sign_v2("{")}), 400, "InvalidPolicyDocument")
-        self.refused(self.submit({"key": "k", **sign_v2(self.policy(seconds=-5))}), 403, "AccessDenied")
+        self.assert_s3_error(self.submit({"key": "k", **sign_v2("{")}), 400, "InvalidPolicyDocument")
+        self.assert_s3_error(self.submit({"key": "k", **sign_v2(self.policy(seconds=-5))}), 403, "AccessDenied")
 
     def test_size_range(self):
         fields = self.signed(["content-length-range", 3, "100000"])
@@ -148,28 +148,28 @@ class Forms(FormTest):
         for content, code, element, limit in ((b"12", "EntityTooSmall", "MinSizeAllowed", "3"),
                                               (PART[:100001], "EntityTooLarge", "MaxSizeAllowed", "100000")):
             response = self.submit(fields, content)
-            self.refused(response, 400, code)
+            self.assert_s3_error(response, 400, code)
             self.assertEqual(text(response, element), limit)
 
         # A file that is far too large is refused before all of it has been sent.
         body = body_of(fields, PART)
         with S3(self.s3.port).begin("POST", self.bucket, body, FORM) as connection:
-            self.refused(connection.send(body[:5000]).answer(), 400, "EntityTooLarge")
-        self.has(self.bucket + "/k", PART[:100000])
+            self.assert_s3_error(connection.send(body[:5000]).answer(), 400, "EntityTooLarge")
+        self.assert_object(self.bucket + "/k", PART[:100000])
 
     def test_file_names(self):
         fields = {**self.signed(["starts-with", "$x-amz-meta-name", ""]), "key": "up/${filename}",
                   "x-amz-meta-name": "${filename}"}
         for sent, name in (("C:\\Users\\me\\a.txt", "a.txt"), ("grüße 100%;+?.txt", "grüße 100%;+?.txt")):
             self.expect(self.submit(fields, filename=sent), 204)
-            self.has(self.bucket + "/up/" + name, b"content")
-        self.has(self.bucket + "/up/a.txt", b"content", {"x-amz-meta-name": "a.txt"})
+            self.assert_object(self.bucket + "/up/" + name, b"content")
+        self.assert_object(self.bucket + "/up/a.txt", b"content", {"x-amz-meta-name": "a.txt"})
 
         # Without a file name, this key is empty. A policy must allow the key after the substitution.
-        self.refused(self.submit({**fields, "key": "${filename}"}, filename=None), 400, "InvalidArgument")
+        self.assert_s3_error(self.submit({**fields, "key": "${filename}"}, filename=None), 400, "InvalidArgument")
         exact = self.submit(self.signed(key="${filename}"), filename="a.txt")
         self.assertIn("use starts-with", text(self.expect(exact, 403), "Message"))
-        self.refused(self.submit({**fields, "key": "k" * 1025}), 400, "KeyTooLongError")
+        self.assert_s3_error(self.submit({**fields, "key": "k" * 1025}), 400, "KeyTooLongError")
 
     def test_responses(self):
         # The form chooses the status, but an invalid choice gives 204.
@@ -194,15 +194,15 @@ class Forms(FormTest):
         checksum = b64(hashlib.sha256(b"content").digest())
         fields = {**self.signed(**headers), "x-amz-checksum-sha256": checksum}
         self.assertEqual(self.expect(self.submit(fields), 204).headers["x-amz-checksum-sha256"], checksum)
-        self.refused(self.submit(fields, b"other"), 400, "BadDigest")
-        self.refused(self.submit(self.signed(**{"Content-MD5": b64(bytes(16))})), 400, "BadDigest")
-        self.has(self.bucket + "/k", b"content", headers)
+        self.assert_s3_error(self.submit(fields, b"other"), 400, "BadDigest")
+        self.assert_s3_error(self.submit(self.signed(**{"Content-MD5": b64(bytes(16))})), 400, "BadDigest")
+        self.assert_object(self.bucket + "/k", b"content", headers)
 
         # Invalid and unsupported fields are refused.
-        self.refused(self.submit(self.signed(**{"x-amz-meta-a": "1\r\nb: 2"})), 400, "InvalidArgument")
-        self.refused(self.submit(self.signed(tagging="a=b")), 400, "MalformedXML")
+        self.assert_s3_error(self.submit(self.signed(**{"x-amz-meta-a": "1\r\nb: 2"})), 400, "InvalidArgument")
+        self.assert_s3_error(self.submit(self.signed(tagging="a=b")), 400, "MalformedXML")
         for name in ("x-amz-copy-source", "x-amz-server-side-encryption-aws-kms-key-id"):
-            self.refused(self.submit(self.signed(**{name: self.bucket + "/k"})), 501, "NotImplemented")
+            self.assert_s3_error(self.submit(self.signed(**{name: self.bucket + "/k"})), 501, "NotImplemented")
 
     def test_versions_and_locks(self):
         self.bucket += "-locked"
@@ -210,7 +210,7 @@ class Forms(FormTest):
         response = self.expect(self.submit(self.signed(**{"x-amz-object-lock-legal-hold": "ON"})), 204)
         version = response.headers["x-amz-version-id"]
         self.expect(self.submit(self.signed(), b"newer"), 204)
-        self.refused(self.s3.delete(self.bucket + "/k", versionId=version), 403, "AccessDenied")
+        self.assert_s3_error(self.s3.delete(self.bucket + "/k", versionId=version), 403, "AccessDenied")
         self.assertEqual(self.s3.get(self.bucket + "/k", versionId=version).body, b"content")
 
     def test_malformed_bodies(self):
@@ -218,16 +218,16 @@ class Forms(FormTest):
         body = body_of(fields)
         # These are empty, truncated twice, without carriage returns, and without the names of the fields.
         for bad in (b"", body[:-6], body[:100], body.replace(b"\r\n", b"\n"), body.replace(b"name", b"x")):
-            self.refused(self.post(bad), 400, "MalformedPOSTRequest")
+            self.assert_s3_error(self.post(bad), 400, "MalformedPOSTRequest")
         # These have no file, and two files.
         for bad in (body.replace(b'"file"', b'"x"'), body_of(fields, after=part("file", PART[:MIB // 8]))):
-            self.refused(self.post(bad), 400, "IncorrectNumberOfFilesInPostRequest")
+            self.assert_s3_error(self.post(bad), 400, "IncorrectNumberOfFilesInPostRequest")
         # The fields before the file may have 20 KiB.
-        self.refused(self.submit({**fields, "x-ignore-a": "x" * 21000}), 400,
-                     "MaxPostPreDataLengthExceededError")
-        self.refused(self.post(body, {"Content-Type": "multipart/form-data"}), 400, "MalformedPOSTRequest")
-        self.refused(self.post(b"key=k", {"Content-Type": "text/plain"}), 412, "PreconditionFailed")
-        self.refused(self.s3.get(self.bucket + "/k"), 404, "NoSuchKey")
+        self.assert_s3_error(self.submit({**fields, "x-ignore-a": "x" * 21000}), 400,
+                             "MaxPostPreDataLengthExceededError")
+        self.assert_s3_error(self.post(body, {"Content-Type": "multipart/form-data"}), 400, "MalformedPOSTRequest")
+        self.assert_s3_error(self.post(b"key=k", {"Content-Type": "text/plain"}), 412, "PreconditionFailed")
+        self.assert_s3_error(self.s3.get(self.bucket + "/k"), 404, "NoSuchKey")
 
     def test_clients_that_stop(self):
         body = body_of(self.signed())
@@ -237,20 +237,20 @@ class Forms(FormTest):
         for end in (10, file_at - 1, file_at, file_at + 3, len(body) - 5):
             with S3(self.s3.port).begin("POST", self.bucket, body, FORM) as connection:
                 connection.send(body[:end])
-        self.refused(self.s3.get(self.bucket + "/k"), 404, "NoSuchKey")
+        self.assert_s3_error(self.s3.get(self.bucket + "/k"), 404, "NoSuchKey")
 
         # A form that arrives in chunks of one byte is stored.
         chunks = b"".join(b"1\r\n%c\r\n" % byte for byte in body) + b"0\r\n\r\n"
         self.expect(self.post(chunks, {**FORM, "Transfer-Encoding": "chunked"}), 204)
-        self.has(self.bucket + "/k", b"content")
+        self.assert_object(self.bucket + "/k", b"content")
 
     def test_the_bucket_may_be_in_the_host_but_must_exist(self):
         hosted = endpoint_of(self.cluster.master, host=self.bucket[1:] + ".s3.example")
         response = self.expect(hosted.post("/", body_of(self.signed()), FORM), 204)
         self.assertEqual(response.headers["location"], "http://%s/k" % hosted.host)
-        self.has(self.bucket + "/k", b"content")
+        self.assert_object(self.bucket + "/k", b"content")
         self.bucket = "/missing"
-        self.refused(self.submit(self.signed()), 404, "NoSuchBucket")
+        self.assert_s3_error(self.submit(self.signed()), 404, "NoSuchBucket")
 
 
 class Forwarded(FormTest, ShardsTest):
@@ -274,13 +274,13 @@ class Forwarded(FormTest, ShardsTest):
         wait_for("the follower knows the leader of shard 1", redirects_to_leader)
 
         # The form's redirect, status and size limits apply on both shards.
-        self.enter(follower)
+        self.use_new_bucket(follower)
         for shard in (1, 2):
             candidates = (f"k{number}" for number in range(99))
             key = next(key for key in candidates if owner(f"{self.bucket}/{key}", [1, 2]) == shard)
             self.expect(self.submit({"key": key, "redirect": "https://app.test/"}), 303)
             fields = self.signed(["content-length-range", 1, len(PART)], key=key, success_action_status="201")
             self.assertEqual(text(self.expect(self.submit(fields, PART), 201), "ETag"), etag(PART))
-            self.refused(self.submit(fields, b""), 400, "EntityTooSmall")
-            self.refused(self.submit(fields, PART + b"x"), 400, "EntityTooLarge")
-            self.has(self.bucket + "/" + key, PART)
+            self.assert_s3_error(self.submit(fields, b""), 400, "EntityTooSmall")
+            self.assert_s3_error(self.submit(fields, PART + b"x"), 400, "EntityTooLarge")
+            self.assert_object(self.bucket + "/" + key, PART)

@@ -32,7 +32,7 @@ class GrowthTest(S3Test):
         return names
 
     def test_pages_of_buckets_are_complete_and_in_order(self):
-        cluster = self.store(volumes=1)
+        cluster = self.start_s3_store(volumes=1)
 
         # A bucket that S3 creates has a marker, which is an internal object. The others exist only because
         # they have keys. "-" and "." sort before "/", so their keys are in another order than their names.
@@ -51,7 +51,7 @@ class GrowthTest(S3Test):
 
     @has_speed_limit
     def test_a_page_of_buckets_costs_the_same_among_many(self):
-        cluster = self.store(volumes=1)
+        cluster = self.start_s3_store(volumes=1)
         costs = []
         for count in (100, 2000):
             in_parallel(lambda number: self.ok(self.s3.put("/many%04d" % number)), range(count))
@@ -67,7 +67,7 @@ class GrowthTest(S3Test):
         It polls only the part's own path. Listing all files would take longer among many uploads, and the
         master's periodic work during that time would count as well."""
         key, before = self.bucket + "/z", cpu_seconds(cluster.master)
-        upload = self.upload(key, [b"v"])
+        upload = self.begin_multipart(key, [b"v"])
         part = "/admin/s3/p%s\1%s/00001" % (key, upload)  # This is the internal key of part 1.
         self.assertTrue(cluster.places_with(part))
         self.ok(self.s3.complete(key, upload, [b"v"]))
@@ -76,10 +76,10 @@ class GrowthTest(S3Test):
 
     @has_speed_limit
     def test_a_complete_costs_the_same_among_many_open_uploads(self):
-        cluster = self.store(volumes=1)
+        cluster = self.start_s3_store(volumes=1)
         costs = []
         for count in (0, 1500):
-            in_parallel(lambda number: self.upload("%s/open%d" % (self.bucket, number), [b"v"]), range(count))
+            in_parallel(lambda number: self.begin_multipart("%s/open%d" % (self.bucket, number), [b"v"]), range(count))
             costs.append([self.cost_of_an_upload(cluster) for _ in range(4)])
         # A round is expensive if the master counts its keys meanwhile, and cheap if the part is removed soon.
         speed_limit("CPU time of an upload among 1,500 open ones, relative to none",

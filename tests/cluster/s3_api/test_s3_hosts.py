@@ -9,7 +9,7 @@ from s3 import S3Test, endpoint_of, text, texts
 
 class HostTest(S3Test):
     def test_bucket_in_a_host_that_is_not_configured(self):
-        cluster = self.store(volumes=1)
+        cluster = self.start_s3_store(volumes=1)
         web = endpoint_of(cluster.master, host="web.store.test")
 
         # Requests for objects look like requests for buckets here. They are refused with advice.
@@ -19,7 +19,7 @@ class HostTest(S3Test):
                          web.post("/report.pdf", uploads=""), web.get(self.bucket, x_id="GetObject"),
                          web.delete(self.bucket, x_id="DeleteObject"), web.get("/", list_type=2),
                          web.put("/")):
-            self.refused(response, 400, "InvalidRequest")
+            self.assert_s3_error(response, 400, "InvalidRequest")
             self.assertRegex(text(response, "Message"), "path style.*--s3-domain")
         self.assertIn("--s3-domain", text(self.expect(web.put("/folder/report.pdf", b"v"), 404), "Message"))
 
@@ -28,7 +28,7 @@ class HostTest(S3Test):
         self.ok(web.put(self.bucket + "/path-style", b"v", x_id="PutObject"))
 
     def test_empty_uploads_to_a_host_that_is_not_configured(self):
-        cluster = self.store(volumes=1)
+        cluster = self.start_s3_store(volumes=1)
         unknown = endpoint_of(cluster.master, host="web.store.test")
         known = endpoint_of(cluster.master, host=self.bucket[1:].upper() + ".store.test:9000")
 
@@ -39,12 +39,12 @@ class HostTest(S3Test):
                          unknown.put("/empty", b"", {"x-amz-checksum-crc32": "AAAAAA=="}),
                          unknown.put("/empty", b"", {"Content-Disposition": "inline"}),
                          known.put("/empty.txt", b"")):
-            self.refused(response, 400, "InvalidRequest")
+            self.assert_s3_error(response, 400, "InvalidRequest")
             self.assertRegex(text(response, "Message"), "path style.*--s3-domain")
         self.assertEqual(texts(self.s3.get("/"), "Buckets/Bucket/Name"), [self.bucket[1:]])
 
     def test_buckets_are_created_at_a_host_name(self):
-        cluster = self.store("--s3-domain", "backup.test", volumes=1)
+        cluster = self.start_s3_store("--s3-domain", "backup.test", volumes=1)
         named = endpoint_of(cluster.master, host="s3.store.test")
         for number, kind in enumerate(("", "application/xml", "application/octet-stream",
                                        "application/x-www-form-urlencoded; charset=utf-8")):
@@ -60,14 +60,14 @@ class HostTest(S3Test):
         self.ok(endpoint_of(cluster.master, host="backup.test").put("/in.domain/"))
 
     def test_spellings_of_the_domain(self):
-        cluster = self.store("--s3-domain", "https://S3.Test.:9000/", volumes=1)
+        cluster = self.start_s3_store("--s3-domain", "https://S3.Test.:9000/", volumes=1)
         self.ok(self.s3.put(self.bucket + "/k", b"v"))
         for host in ("%s.s3.test", "%s.s3.test.", "%s.s3.test.:9000"):
             for spelled in (host % self.bucket[1:], (host % self.bucket[1:]).upper()):
                 self.assertEqual(self.ok(endpoint_of(cluster.master, host=spelled).get("/k")).body, b"v")
 
     def test_origins(self):
-        cluster = self.store("--cors", "HTTPS://App.Test:443/,http://other.test.:8080,app://.,*", volumes=1)
+        cluster = self.start_s3_store("--cors", "HTTPS://App.Test:443/,http://other.test.:8080,app://.,*", volumes=1)
         self.ok(self.s3.put(self.bucket + "/k", b"v"))
 
         # "*" admits every origin, but only the named ones may send credentials and read the ETag.

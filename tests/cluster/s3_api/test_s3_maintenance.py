@@ -3,14 +3,14 @@ import os
 
 from coding import needs_replicas
 from harness import md5
-from s3 import PART, S3Test, damage, files_of
+from s3 import PART, S3Test, corrupt_start, files_of
 
 
 class UpkeepTest(S3Test):
     @needs_replicas("spoils two of three files")
     def test_a_read_finds_the_intact_replica(self):
-        cluster = self.store()
-        for name, spoil in (("/gone", os.remove), ("/damaged", damage),
+        cluster = self.start_s3_store()
+        for name, spoil in (("/gone", os.remove), ("/damaged", corrupt_start),
                             ("/cut", lambda path: os.truncate(path, 0))):
             small, large = self.bucket + name, self.bucket + "/large" + name
             self.ok(self.s3.put(small, b"the value"))
@@ -20,14 +20,14 @@ class UpkeepTest(S3Test):
 
             # Reads find the intact replica. A large corrupt one is noticed late, and breaks the response off.
             for _ in range(4):
-                self.has(small, b"the value")
+                self.assert_object(small, b"the value")
                 body = self.ok(self.s3.get(large)).body
-                self.assertTrue(body == PART or (spoil is damage and len(body) < len(PART)))
+                self.assertTrue(body == PART or (spoil is corrupt_start and len(body) < len(PART)))
 
 
 class PlainTest(S3Test):
     def test_relay_copy_sizes(self):
-        cluster = self.store(volumes=1)
+        cluster = self.start_s3_store(volumes=1)
         self.expect(cluster.put("/p/a", "value", Content_Type="a/b", Cache_Control="no-cache"), 201)
         self.expect(cluster.put("/p/empty", ""), 411)  # An empty object needs the header Larder-Empty.
 
@@ -55,7 +55,7 @@ class PlainTest(S3Test):
                          {"next": "", "values": [], "folders": ["/p/d/"]})
 
     def test_relay_for_all_and_cors(self):
-        cluster = self.store("--relay", "--cors", "https://app.example/", "--no-md5sum", volumes=1)
+        cluster = self.start_s3_store("--relay", "--cors", "https://app.example/", "--no-md5sum", volumes=1)
         key = self.bucket + "/k"
         self.expect(cluster.put(key, "value"), 201)
 

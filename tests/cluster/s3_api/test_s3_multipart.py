@@ -1,6 +1,6 @@
 """The S3 endpoint: multipart uploads, including failures of volumes and masters.
 
-upload() begins an upload, sends the given parts, and returns its ID. held() sends a PUT except for its last
+begin_multipart() begins an upload, sends the given parts, and returns its ID. put_all_but_last_byte() sends a PUT except for its last
 byte. wait_no_uploads() waits until the files of the bucket's uploads and parts are gone.
 """
 import os
@@ -8,7 +8,7 @@ import shutil
 import unittest
 from concurrent.futures import ThreadPoolExecutor
 
-from s3 import PART, S3Test, damage, etag, files_of, joined_etag, parts_document, text, texts
+from s3 import PART, S3Test, corrupt_start, etag, files_of, joined_etag, parts_document, text, texts
 from timing import racing
 from waiting import wait_for
 
@@ -23,7 +23,7 @@ class UploadTest(S3Test):
     def test_joined_on_the_volumes(self):
         s3, key, parts = self.s3, self.bucket + "/k", [PART, PART[::-1], b"the end"]
         # Part 3 is replaced, and the completion omits part 4. An open upload is not listed as an object.
-        upload = self.upload(key, [*parts[:2], b"sent again", b"not named"], FIELDS)
+        upload = self.begin_multipart(key, [*parts[:2], b"sent again", b"not named"], FIELDS)
         self.ok(s3.put(key, parts[2], uploadId=upload, partNumber=3))
         self.assertEqual(texts(s3.get(self.bucket), "Contents"), [])
 
@@ -33,10 +33,10 @@ class UploadTest(S3Test):
         self.wait_no_uploads(self.cluster)
         for response in (*responses, s3.complete(key, upload, parts, {"If-None-Match": "*"})):
             self.assertEqual(text(self.ok(response), "ETag"), joined_etag(parts))
-        self.refused(s3.complete(key, upload, parts[:1]), 404, "NoSuchUpload")
+        self.assert_s3_error(s3.complete(key, upload, parts[:1]), 404, "NoSuchUpload")
 
         # The object is complete, and its parts did not pass through the master.
-        self.has(key, b"".join(parts), {**FIELDS, "etag": joined_etag(parts)})
+        self.assert_object(key, b"".join(parts), {**FIELDS, "etag": joined_etag(parts)})
         self.assertEqual(text(s3.get(self.bucket), "Contents/ETag"), joined_etag(parts))
         self.assertNotIn("parts-through-master", self.cluster.master.log_text())
 
@@ -45,8 +45,8 @@ class UploadTest(S3Test):
             response = self.expect(s3.get(key, partNumber=number), 206)
             self.assertEqual((etag(response.body), response.headers["x-amz-mp-parts-count"]),
                              (etag(part), "3"))
-        self.refused(s3.get(key, partNumber=4), 400, "InvalidPart")
-        self.refused(s3.get(key, partNumber=0), 400, "InvalidArgument")
+        self.assert_s3_error(s3.get(key, partNumber=4), 400, "InvalidPart")
+        self.assert_s3_error(s3.get(key, partNumber=0), 400, "InvalidArgument")
         attributes = s3.get(key, {"x-amz-object-attributes": "ObjectParts", "x-amz-part-number-marker": 1},
                             attributes="")
         self.assertEqual(texts(attributes, "ObjectParts/Part/Size"), [str(len(PART)), "7"])
@@ -54,42 +54,42 @@ class UploadTest(S3Test):
         # An object from a plain PUT has only part 1.
         self.ok(s3.put(key, b"v", {"If-Match": joined_etag(parts)}))
         self.assertEqual(s3.get(key, partNumber=1).body, b"v")
-        self.refused(s3.get(key, partNumber=2), 400, "InvalidPart")
+        self.assert_s3_error(s3.get(key, partNumber=2), 400, "InvalidPart")
 
     def test_refusals_and_abort(self):
         s3, key = self.s3, self.bucket + "/k"
-        upload = self.upload(key, [b"a", b"b"])
+        upload = self.begin_multipart(key, [b"a", b"b"])
 
         # Invalid parts, a wrong key and a failed condition are refused.
         for parts, code in (([], "MalformedXML"), ([(1, b"x")], "InvalidPart"),
                             ([(3, b"a")], "InvalidPart"),
                             ([(2, b"b"), (1, b"a")], "InvalidPartOrder"),
                             ([(1, b"a"), (2, b"b")], "EntityTooSmall")):
-            self.refused(s3.post(key, parts_document(parts), uploadId=upload), 400, code)
+            self.assert_s3_error(s3.post(key, parts_document(parts), uploadId=upload), 400, code)
         for number in (0, 10001, "x"):
-            self.refused(s3.put(key, b"", uploadId=upload, partNumber=number), 400,
-                         "InvalidArgument")
-        self.refused(s3.complete(key + "2", upload, [b"a"]), 404, "NoSuchUpload")
+            self.assert_s3_error(s3.put(key, b"", uploadId=upload, partNumber=number), 400,
+                                 "InvalidArgument")
+        self.assert_s3_error(s3.complete(key + "2", upload, [b"a"]), 404, "NoSuchUpload")
         # Another upload creates the object, so that If-None-Match fails.
         self.put_in_parts(key, [b""])
-        self.refused(s3.complete(key, upload, [b"a"], {"If-None-Match": "*"}), 412,
-                     "PreconditionFailed")
+        self.assert_s3_error(s3.complete(key, upload, [b"a"], {"If-None-Match": "*"}), 412,
+                             "PreconditionFailed")
 
         # An abort can be repeated. It ends the upload even for a part that is still arriving.
-        late = self.held(key, b"late", uploadId=upload, partNumber=3)
+        late = self.put_all_but_last_byte(key, b"late", uploadId=upload, partNumber=3)
         self.expect(s3.delete(key, uploadId=upload), 204)
         self.wait_no_uploads(self.cluster)
         self.expect(s3.delete(key, uploadId=upload), 204)
         for response in (s3.get(key, uploadId=upload), s3.put(key, b"", uploadId=upload, partNumber=1),
                          s3.complete(key, upload, [b"a"]), late.send(b"e").answer()):
-            self.refused(response, 404, "NoSuchUpload")
+            self.assert_s3_error(response, 404, "NoSuchUpload")
         self.wait_no_uploads(self.cluster)
-        self.has(key, b"")
+        self.assert_object(key, b"")
 
     def test_copied_parts(self):
         s3, key = self.s3, self.bucket + "/k"
         self.ok(s3.put(key, PART))
-        upload = self.upload(key)
+        upload = self.begin_multipart(key)
 
         def copy(span):
             return s3.copy(key, key, {"x-amz-copy-source-range": span}, uploadId=upload,
@@ -97,8 +97,8 @@ class UploadTest(S3Test):
 
         self.ok(s3.copy(key, key, uploadId=upload, partNumber=7))
         # The range of a copy needs an end, which must lie within the source.
-        self.refused(copy("bytes=1-"), 400, "InvalidArgument")
-        self.refused(copy("bytes=0-%d" % len(PART)), 416, "InvalidRange")
+        self.assert_s3_error(copy("bytes=1-"), 400, "InvalidArgument")
+        self.assert_s3_error(copy("bytes=0-%d" % len(PART)), 416, "InvalidRange")
         self.assertEqual(text(copy("bytes=2-4"), "ETag"), etag(PART[2:5]))
 
         page = s3.get(key, uploadId=upload, max_parts=1)
@@ -107,10 +107,10 @@ class UploadTest(S3Test):
         page = s3.get(key, uploadId=upload, part_number_marker=7)
         self.assertEqual(texts(page, "Part/Size"), ["3"])
         self.ok(s3.post(key, parts_document([(7, PART), (10000, PART[2:5])]), uploadId=upload))
-        self.has(key, PART + PART[2:5])
+        self.assert_object(key, PART + PART[2:5])
 
     def test_list_of_uploads(self):
-        uploads = sorted((name, self.upload(self.bucket + "/" + name))
+        uploads = sorted((name, self.begin_multipart(self.bucket + "/" + name))
                          for name in ("a", "a", "a/b", "a b", "c"))
 
         # Pages of one upload each are sorted by key, and then by upload ID.
@@ -132,12 +132,12 @@ class FailureTest(S3Test):
         return files_of(cluster, "/admin/s3/p%s\1%s/%05d" % (key, upload, number))
 
     def test_a_completion_can_be_repeated_after_the_master_is_killed(self):
-        cluster = self.store()
+        cluster = self.start_s3_store()
         key, body = self.bucket + "/k", parts_document(enumerate(PARTS, 1))
-        upload = self.upload(key, PARTS, FIELDS)
+        upload = self.begin_multipart(key, PARTS, FIELDS)
 
         # The master dies while it joins the parts, and while a replacement of part 1 is arriving.
-        self.held(key, PART[::-1], uploadId=upload, partNumber=1)
+        self.put_all_but_last_byte(key, PART[::-1], uploadId=upload, partNumber=1)
         with self.s3.begin("POST", key, body, uploadId=upload).send(body):
             wait_for("the join has begun", lambda: cluster.record(key), every=0.002)
             cluster.master.kill()
@@ -145,59 +145,59 @@ class FailureTest(S3Test):
         with racing():  # The retry must not wait for the janitor.
             cluster.start_master()
         self.ok(self.s3.complete(key, upload, PARTS))
-        self.has(key, WHOLE, FIELDS)
+        self.assert_object(key, WHOLE, FIELDS)
         self.wait_no_uploads(cluster)
 
     def test_an_abandoned_upload_is_removed(self):
-        cluster = self.store(volumes=1)
-        upload = self.upload(self.bucket + "/k", [b"v"] * 140)  # more than are removed at a time
+        cluster = self.start_s3_store(volumes=1)
+        upload = self.begin_multipart(self.bucket + "/k", [b"v"] * 140)  # more than are removed at a time
         cluster.master.stop()
         cluster.master.argv += ["--abandon-after", "100ms"]
         cluster.start_master()
         self.wait_no_uploads(cluster)
-        self.refused(self.s3.get(self.bucket + "/k", uploadId=upload), 404, "NoSuchUpload")
+        self.assert_s3_error(self.s3.get(self.bucket + "/k", uploadId=upload), 404, "NoSuchUpload")
         self.ok(self.s3.head(self.bucket))
 
     def test_damaged_parts_and_a_volume_down(self):
-        cluster = self.store()
+        cluster = self.start_s3_store()
         key = self.bucket + "/k"
 
         # One intact replica of each part is enough.
         for damaged in (1, 2):
-            upload = self.upload(key, PARTS)
+            upload = self.begin_multipart(key, PARTS)
             for path in self.part_files(cluster, key, upload, 2)[:damaged]:
-                damage(path)
+                corrupt_start(path)
             wait_for("the upload is completed",
                      lambda upload=upload: self.s3.complete(key, upload, PARTS).status == 200)
-            self.has(key, WHOLE)
+            self.assert_object(key, WHOLE)
 
         # If all replicas of a part are corrupt, the completion fails and the old object remains.
-        upload = self.upload(key, [b"all damaged"])
+        upload = self.begin_multipart(key, [b"all damaged"])
         for path in self.part_files(cluster, key, upload, 1):
-            damage(path)
-        self.refused(self.s3.complete(key, upload, [b"all damaged"]), 400, "InvalidPart")
-        self.has(key, WHOLE)
+            corrupt_start(path)
+        self.assert_s3_error(self.s3.complete(key, upload, [b"all damaged"]), 400, "InvalidPart")
+        self.assert_object(key, WHOLE)
 
         # An upload can be completed while a volume is down.
-        upload = self.upload(key, [b"on two"])
+        upload = self.begin_multipart(key, [b"on two"])
         cluster.volumes[0].kill()
         self.ok(self.s3.complete(key, upload, [b"on two"]))
-        self.has(key, b"on two")
+        self.assert_object(key, b"on two")
 
     @unittest.skipUnless(shutil.which("nginx") or os.path.exists("/usr/sbin/nginx"), "no nginx")
     def test_nginx(self):
-        cluster = self.store(nginx=True, volumes=2)
+        cluster = self.start_s3_store(nginx=True, volumes=2)
         key = self.bucket + "/k"
         for parts in ([b""], PARTS):
             self.put_in_parts(key, parts, FIELDS)
-            self.has(key, b"".join(parts), {**FIELDS, "etag": joined_etag(parts)})
+            self.assert_object(key, b"".join(parts), {**FIELDS, "etag": joined_etag(parts)})
         self.assertEqual(self.s3.get(key, partNumber=2).body, PARTS[1])
         self.wait_no_uploads(cluster)
 
         # If all replicas of a part are corrupt, the completion fails and the old object remains. With nginx,
         # the part counts as unavailable instead of lost, so the status is 503.
-        upload = self.upload(key, PARTS)
+        upload = self.begin_multipart(key, PARTS)
         for path in self.part_files(cluster, key, upload, 1):
-            damage(path)
-        self.refused(self.s3.complete(key, upload, PARTS), 503, "ServiceUnavailable")
-        self.has(key, WHOLE)
+            corrupt_start(path)
+        self.assert_s3_error(self.s3.complete(key, upload, PARTS), 503, "ServiceUnavailable")
+        self.assert_object(key, WHOLE)

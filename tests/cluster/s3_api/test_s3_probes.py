@@ -26,17 +26,17 @@ class ProbeTest(S3Test):
         wait_for("the store is not ready", lambda: fetch("GET", cluster.url + "/admin/ready").status == 503)
 
     def test_store_with_credentials(self):
-        cluster = self.store("--credentials", file_with("root pw admin"), account=("root", "pw"), volumes=1)
+        cluster = self.start_s3_store("--credentials", file_with("root pw admin"), account=("root", "pw"), volumes=1)
         anyone = endpoint_of(cluster.master)
         self.check_probes(anyone, LIVE + READY, 200)
         self.assertNotIn("x-amz-request-id", fetch("GET", cluster.url + "/admin/health").headers)
 
         # A signed request is for an object, and an unsigned one never sees that object.
-        self.refused(self.s3.get(MINIO_LIVE), 404, "NoSuchBucket")
-        self.refused(self.s3.get(MINIO_LIVE, expires=60), 404, "NoSuchBucket")
+        self.assert_s3_error(self.s3.get(MINIO_LIVE), 404, "NoSuchBucket")
+        self.assert_s3_error(self.s3.get(MINIO_LIVE, expires=60), 404, "NoSuchBucket")
         self.ok(self.s3.put("/minio"))
         self.ok(self.s3.put(MINIO_LIVE, b"private"))
-        self.has(MINIO_LIVE, b"private")
+        self.assert_object(MINIO_LIVE, b"private")
         self.assertNotIn(b"private", self.ok(anyone.get(MINIO_LIVE)).body)
 
         # Without its volume, the store is alive but not ready.
@@ -45,14 +45,14 @@ class ProbeTest(S3Test):
         self.check_probes(anyone, READY, 503)
 
         # Only these three requests are logged as refused, and none of the probes.
-        self.refused(anyone.put(MINIO_LIVE, b"other"), 403, "AccessDenied")
-        self.refused(anyone.get(MINIO_CLUSTER, maintenance="true"), 403, "AccessDenied")
-        self.refused(anyone.get("/admin/status"), 403, "AccessDenied")
+        self.assert_s3_error(anyone.put(MINIO_LIVE, b"other"), 403, "AccessDenied")
+        self.assert_s3_error(anyone.get(MINIO_CLUSTER, maintenance="true"), 403, "AccessDenied")
+        self.assert_s3_error(anyone.get("/admin/status"), 403, "AccessDenied")
         log = wait_for_log(cluster.master, "path=/admin/status")
         self.assertEqual(log.count("event=refused"), 3)
 
     def test_a_full_store_passes_only_the_probe_for_reads(self):
-        cluster = self.store(volumes=1)
+        cluster = self.start_s3_store(volumes=1)
         [volume] = cluster.volumes
         volume.stop()
         volume.argv += ["--reserve", "1000T"]  # No disk has this much free space, so the volume is full.
@@ -62,7 +62,7 @@ class ProbeTest(S3Test):
         self.check_probes(self.s3, WRITABLE, 503)
 
     def test_objects_of_an_open_store_come_first(self):
-        cluster = self.store("--s3-domain", "s3.example", volumes=1)
+        cluster = self.start_s3_store("--s3-domain", "s3.example", volumes=1)
         self.check_probes(self.s3, LIVE + READY, 200)
 
         # The probe does not make the S3 port pass for a volume server.
@@ -71,14 +71,14 @@ class ProbeTest(S3Test):
         # An object at a probe's path is served instead of that probe.
         self.ok(self.s3.put("/minio"))
         self.ok(self.s3.put(MINIO_LIVE, b"object"))
-        self.has(MINIO_LIVE, b"object")
-        self.refused(self.s3.get(MINIO_LIVE, {"If-Match": '"other"'}), 412, "PreconditionFailed")
+        self.assert_object(MINIO_LIVE, b"object")
+        self.assert_s3_error(self.s3.get(MINIO_LIVE, {"If-Match": '"other"'}), 412, "PreconditionFailed")
         self.check_probes(self.s3, READY, 200)
 
         # With the bucket in the host name, no path is a probe.
         hosted = endpoint_of(cluster.master, host=self.bucket[1:] + ".s3.example")
         for path in LIVE + READY:
-            self.refused(hosted.get(path), 404, "NoSuchKey")
+            self.assert_s3_error(hosted.get(path), 404, "NoSuchKey")
             self.ok(hosted.put(path, b"hosted"))
             self.assertEqual(self.ok(hosted.get(path)).body, b"hosted")
 

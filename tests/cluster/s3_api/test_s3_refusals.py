@@ -10,7 +10,7 @@ ROOT = ("root", "the-secret-of-root")
 class RefusalTest(S3Test):
     def setUp(self):
         accounts = file_with("%s %s admin\nanonymous - read /pub/\n" % ROOT)
-        self.cluster = self.store("--credentials", accounts, account=ROOT, volumes=1)
+        self.cluster = self.start_s3_store("--credentials", accounts, account=ROOT, volumes=1)
         self.anonymous, self.object_key = endpoint_of(self.cluster.master), self.bucket + "/k"
         for path, body in ((self.object_key, b"v"), ("/pub", None), ("/pub/a.png", b"<script>")):
             self.ok(self.s3.put(path, body))
@@ -20,21 +20,21 @@ class RefusalTest(S3Test):
         for name in ("response-content-type", "response-content-disposition"):
             for headers in ({}, basic(":".join(ROOT))):
                 response = self.anonymous.get("/pub/a.png", headers, **{name: "text/html"})
-                self.refused(response, 400, "InvalidRequest")
+                self.assert_s3_error(response, 400, "InvalidRequest")
         response = self.ok(self.s3.get("/pub/a.png", expires=60, response_content_type="a/b"))
         self.assertEqual(response.headers["content-type"], "a/b")
 
     def test_an_override_is_never_dropped(self):
         """An override with a line break or of excessive length is refused instead of being ignored."""
         for value in ("attachment; filename=a\nb", "attachment; filename=" + "a" * 5000):
-            self.refused(self.s3.get(self.object_key, response_content_disposition=value), 400,
-                         "InvalidArgument")
+            self.assert_s3_error(self.s3.get(self.object_key, response_content_disposition=value), 400,
+                                 "InvalidArgument")
 
     def test_a_private_acl_on_what_stays_public(self):
         """The credentials file makes /pub public, so the store refuses an ACL that would have no effect."""
         private = {"x-amz-acl": "private"}
         for path in ("/pub", "/pub/a.png"):
-            self.refused(self.s3.put(path, None, private, acl=""), 501, "NotImplemented")
+            self.assert_s3_error(self.s3.put(path, None, private, acl=""), 501, "NotImplemented")
         for path in (self.bucket, self.object_key):
             self.ok(self.s3.put(path, None, private, acl=""))
 
@@ -51,13 +51,13 @@ class RefusalTest(S3Test):
         for name in ("policy", "tagging", "cors", "lifecycle"):
             self.expect(self.s3.delete(self.bucket, **{name: ""}), 204)
         self.expect(self.s3.delete(self.object_key, tagging=""), 204)
-        self.has(self.object_key, b"v")
-        self.refused(self.s3.delete(self.object_key + "2", tagging=""), 404, "NoSuchKey")
+        self.assert_object(self.object_key, b"v")
+        self.assert_s3_error(self.s3.delete(self.object_key + "2", tagging=""), 404, "NoSuchKey")
 
         # A deletion is refused if the credentials file or --cors would keep the setting in force.
-        self.refused(self.s3.delete("/pub", policy=""), 501, "NotImplemented")
-        self.store("--cors", "*", volumes=1)
-        self.refused(self.s3.delete(self.bucket, cors=""), 501, "NotImplemented")
+        self.assert_s3_error(self.s3.delete("/pub", policy=""), 501, "NotImplemented")
+        self.start_s3_store("--cors", "*", volumes=1)
+        self.assert_s3_error(self.s3.delete(self.bucket, cors=""), 501, "NotImplemented")
 
     def test_advice_fits_the_cause(self):
         # Both ports name a signed header that is missing, or an added one that is not signed.
@@ -70,7 +70,7 @@ class RefusalTest(S3Test):
                 self.assertIn(name, self.expect(response, 403).body)
 
         # An unsigned request is told so, without advice that is meant for the larder command.
-        self.store("--credentials", file_with("%s %s admin\n" % ROOT), account=ROOT, volumes=1)
+        self.start_s3_store("--credentials", file_with("%s %s admin\n" % ROOT), account=ROOT, volumes=1)
         unsigned = S3(self.s3.port)
         for response in (unsigned.get(self.bucket), self.anonymous.get(self.object_key)):
             self.assertIn("not signed", text(self.expect(response, 403), "Message"))

@@ -26,14 +26,14 @@ class ReserveTest(S3Test):
         cluster.new_volume(directory=folder, options=["--reserve", "24M"])
         cluster.master = cluster.new_master()
         cluster.start_master()
-        self.enter(cluster.master)
+        self.use_new_bucket(cluster.master)
         return cluster
 
     def test_complete(self):
         cluster = self.small_store()
         key = self.bucket + "/k"
-        upload = self.upload(key, [PART] * 5)
-        self.refused(self.s3.complete(key, upload, [PART] * 5), 507, "InsufficientStorage")
+        upload = self.begin_multipart(key, [PART] * 5)
+        self.assert_s3_error(self.s3.complete(key, upload, [PART] * 5), 507, "InsufficientStorage")
         self.assertEqual(files_of(cluster, key), [])
         # The store still accepts what fits: a small object, and the same upload with only its first part.
         self.ok(self.s3.put(self.bucket + "/other", b"v"))
@@ -51,6 +51,6 @@ class ReserveTest(S3Test):
         cluster = self.small_store()
         key = self.bucket + "/k"
         self.ok(self.s3.put(key, PART * 5))
-        self.refused(self.s3.copy(key, self.bucket + "/copy"), 507, "InsufficientStorage")
+        self.assert_s3_error(self.s3.copy(key, self.bucket + "/copy"), 507, "InsufficientStorage")
         self.assertEqual(files_of(cluster, self.bucket + "/copy"), [])
         self.ok(self.s3.put(self.bucket + "/other", b"v"))

@@ -209,7 +209,7 @@ class SdkRequests(S3Test):
         self.expect_download(key, VALUE[10:20], {"range": "bytes=10-19"}, 206)
         self.expect_download(key, VALUE, None, 206, partNumber=1)
         self.send("CopyObject", "PUT", key + "-copy", b"", {"x-amz-copy-source": key[1:]})
-        self.has(key + "-copy", VALUE, METADATA)
+        self.assert_object(key + "-copy", VALUE, METADATA)
 
     def check_listings_and_deletes(self, bucket):
         query = {"list_type": 2, "delimiter": "/", "max_keys": 1}
@@ -220,7 +220,7 @@ class SdkRequests(S3Test):
         self.send("DeleteObject", "DELETE", self.bucket + "/k", status=204)
         self.send("DeleteObjects", "POST", bucket, delete_document(["k-copy"]), delete="")
         for key in "/k", "/k-copy":
-            self.refused(self.send("GetObject", "GET", self.bucket + key, status=404), 404, "NoSuchKey")
+            self.assert_s3_error(self.send("GetObject", "GET", self.bucket + key, status=404), 404, "NoSuchKey")
 
     def check_multipart_transfers(self, key):
         parts, listed = {1: PART, 2: b"end"}, ""
@@ -241,11 +241,11 @@ class SdkRequests(S3Test):
         source = {"x-amz-copy-source": key[1:], "x-amz-copy-source-if-match": tag,
                   "x-amz-copy-source-range": "bytes=10-19"}
         response = self.send("UploadPartCopy", "PUT", key + "-copy", b"", source,
-                             uploadId=self.upload(key + "-copy"), partNumber=1)
+                             uploadId=self.begin_multipart(key + "-copy"), partNumber=1)
         self.assertEqual(text(response, "ETag"), etag(PART[10:20]))
 
     def test_every_sdk(self):
-        self.store(*credentials(self), account=ROOT, volumes=1)
+        self.start_s3_store(*credentials(self), account=ROOT, volumes=1)
         for name, self.sdk in SDKS.items():
             with self.subTest(name):
                 self.bucket = "/" + name

@@ -13,7 +13,7 @@ ENABLE_ACLS = (b"<OwnershipControls><Rule><ObjectOwnership>ObjectWriter</ObjectO
 
 class QueryTest(S3Test):
     def setUp(self):
-        self.store(*credentials(self), account=ROOT, volumes=1)
+        self.start_s3_store(*credentials(self), account=ROOT, volumes=1)
 
     def presigned(self, client, key, headers):
         """Returns the head of a PUT that signs the headers, but has their values only in its query."""
@@ -42,7 +42,7 @@ class QueryTest(S3Test):
 
         # The original request sets the metadata and makes the object public.
         self.ok(self.send(head))
-        self.has(key, b"", {"x-amz-meta-owner": "Ann B+C"})
+        self.assert_object(key, b"", {"x-amz-meta-owner": "Ann B+C"})
         self.ok(S3(self.s3.port).get(key))
 
     def test_permissions_and_conditions_apply(self):
@@ -57,6 +57,6 @@ class QueryTest(S3Test):
         # The policy denies this ACL, and Ann may not read the source, because she has only /home/ann/.
         for headers in ({"x-amz-acl": "bucket-owner-full-control"},
                         {"x-amz-copy-source": self.bucket + "/secret"}):
-            self.refused(self.send(self.presigned(ann, "/home/ann/k", headers)), 403, "AccessDenied")
+            self.assert_s3_error(self.send(self.presigned(ann, "/home/ann/k", headers)), 403, "AccessDenied")
         self.expect(self.s3.get("/home/ann/k"), 404)
         self.ok(self.send(self.presigned(ann, "/home/ann/k", {"x-amz-acl": "private"})))

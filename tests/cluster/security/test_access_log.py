@@ -42,8 +42,8 @@ class AccessLog(LifecycleTest, ShardsTest):
     def test_every_kind_of_change(self):
         log, options = self.log_options()
         secret = Secret().options
-        cluster = self.store(*options, *credentials(self), *secret, *SHORT_DAY, account=ROOT, volumes=1,
-                             volume_options=secret)
+        cluster = self.start_s3_store(*options, *credentials(self), *secret, *SHORT_DAY, account=ROOT, volumes=1,
+                                      volume_options=secret)
         bucket, url, root = self.bucket, cluster.master.url, basic(ROOT)
         reader = endpoint_of(cluster.master, account=READER)
 
@@ -102,7 +102,7 @@ class AccessLog(LifecycleTest, ShardsTest):
 
         # A lifecycle rule appears as the sender of its deletions.
         version = self.ok(self.s3.put(bucket + "/old/k", b"1")).headers["x-amz-version-id"]
-        self.upload(bucket + "/old/upload")
+        self.begin_multipart(bucket + "/old/upload")
         self.set_rules(rule(PAST + noncurrent(NoncurrentDays=1) + abort(1), "old/"))
         by_rule = {"access_key": "(lifecycle rule)", "bucket": bucket[1:]}
         self.assertRegex(logged("DeleteObject", "old/k", **by_rule)["version"], r"^\d+d$")
@@ -125,7 +125,7 @@ class AccessLog(LifecycleTest, ShardsTest):
         shared = [*credentials(self), *secret]
         store = self.new_store(Guarded, **with_endpoint(*shared, *first_options, volumes=1,
                                                         volume_options=secret))
-        self.enter(store.master, account=ROOT)
+        self.use_new_bucket(store.master, account=ROOT)
         second = store.join([*shared, *options, "--s3", str(free_port())])
         key = store.key_of(second, self.bucket + "/k")
         sender = {"access_key": "root", "object": key.rpartition("/")[2]}
@@ -152,7 +152,7 @@ class AccessLog(LifecycleTest, ShardsTest):
     def test_deletions_that_find_nothing(self):
         log, options = self.log_options()
         store = self.new_store(**with_endpoint(*options, volumes=1))
-        self.enter(store.master)
+        self.use_new_bucket(store.master)
         other = store.join(["--s3", str(free_port())])
         local, remote = (store.key_of(master, self.bucket + "/k") for master in (store.master, other))
 
@@ -195,7 +195,7 @@ class AccessLog(LifecycleTest, ShardsTest):
 
     def test_the_manual_shows_the_members_of_a_line(self):
         log, options = self.log_options()
-        self.store(*options, volumes=1)
+        self.start_s3_store(*options, volumes=1)
         self.ok(self.s3.put(self.bucket + "/cat.jpg", b"meow"))
         self.expect(self.s3.delete(self.bucket + "/cat.jpg"), 204)
         sample = json.loads(re.search(r"```text\n(.*?)```", PAGE.read_text(), re.S)[1])
@@ -203,7 +203,7 @@ class AccessLog(LifecycleTest, ShardsTest):
 
     def test_the_manual_ships_the_log_to_syslog(self):
         log, options = self.log_options()
-        self.store(*options, volumes=1)
+        self.start_s3_store(*options, volumes=1)
         await_line(log, "changes", operation="CreateBucket")
 
         # The manual's command forwards a long line to a local listener without truncating it.
@@ -222,7 +222,7 @@ class AccessLog(LifecycleTest, ShardsTest):
 
     def test_a_flood_and_a_failing_disk(self):
         log, options = self.log_options()
-        cluster = self.store(*options, "--access-log-size", "128KiB", volumes=1)
+        cluster = self.start_s3_store(*options, "--access-log-size", "128KiB", volumes=1)
         long_key = self.bucket + "/" + "x" * 900
         await_line(log, "changes", operation="CreateBucket")
 
@@ -264,7 +264,7 @@ class AccessLog(LifecycleTest, ShardsTest):
     @no_stalls
     def test_a_copy_that_fails_after_its_early_200(self):
         log, options = self.log_options()
-        cluster = self.store(*options, volumes=1)
+        cluster = self.start_s3_store(*options, volumes=1)
         self.ok(self.s3.put(self.bucket + "/source", b"value"))
         cluster.wait_idle()
 

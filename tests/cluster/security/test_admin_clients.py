@@ -40,13 +40,13 @@ class ClientsTest(S3Test):
             response = self.s3.get(PATH + "info")
             return response.status != 503 and response
         self.ok(self.s3.put("/minio"))
-        self.refused(wait_for("the master knows the bucket", decided_response), 404, "NoSuchKey")
+        self.assert_s3_error(wait_for("the master knows the bucket", decided_response), 404, "NoSuchKey")
         for name in ("info", "add-service-account", "list-canned-policies"):
             self.ok(self.s3.put(PATH + name, b"an object"))
-            self.has(PATH + name, b"an object")
+            self.assert_object(PATH + name, b"an object")
             self.assertIn("etag", self.ok(self.s3.put(PATH + name, b"an object", PYTHON)).headers)
             self.assertEqual(self.ok(self.s3.get(PATH + name, PYTHON)).body, b"an object")
-        self.refused(self.s3.delete(PATH + "remove-user", accessKey="ann"), 400, "InvalidRequest")
+        self.assert_s3_error(self.s3.delete(PATH + "remove-user", accessKey="ann"), 400, "InvalidRequest")
 
         # A MinIO SDK still reaches the admin API, because it signs those requests without a region.
         without_region = S3(self.s3.port, ROOT)
@@ -68,23 +68,23 @@ class ClientsTest(S3Test):
 class OneMaster(ClientsTest):
     def setUp(self):
         options = self.options()
-        self.cluster = self.store(*options.pop("master_options"), "--s3-domain", "s3.example", account=ROOT,
-                                  **options)
+        self.cluster = self.start_s3_store(*options.pop("master_options"), "--s3-domain", "s3.example", account=ROOT,
+                                           **options)
 
     def test_clients_are_told_apart(self):
         self.check_clients_are_told_apart()
 
     def test_other_ways_to_name_an_object(self):
         by_host = S3(self.s3.port, ROOT, host=self.bucket[1:] + ".s3.example")
-        self.refused(by_host.get(PATH + "info"), 404, "NoSuchKey")
+        self.assert_s3_error(by_host.get(PATH + "info"), 404, "NoSuchKey")
         # The native API creates the bucket "minio" just by storing a key in it. mc still reaches the API.
         stored = curl("-u", ":".join(ROOT), "-X", "PUT", "-d", "v", self.cluster.url + PATH + "info")
         self.assertEqual(stored.status, 201)
-        self.has(PATH + "info", b"v")
+        self.assert_object(PATH + "info", b"v")
         self.ok(call(self.s3, "PUT", "add-user", {"secretKey": ANN[1]}, accessKey="ann"))
-        self.refused(S3(self.s3.port, ANN).get(PATH + "info"), 403, "AccessDenied")
+        self.assert_s3_error(S3(self.s3.port, ANN).get(PATH + "info"), 403, "AccessDenied")
         self.ok(self.s3.put(PATH + "add-service-account", b"an object"))
-        self.has(PATH + "add-service-account", b"an object")
+        self.assert_object(PATH + "add-service-account", b"an object")
 
     def test_listings_and_who_may_see_them(self):
         for name in ("bob", "ann"):
@@ -123,7 +123,7 @@ class OneMaster(ClientsTest):
 
 class OpenStore(ClientsTest):
     def test_info_follows_readiness(self):
-        cluster = self.store(volumes=1)
+        cluster = self.start_s3_store(volumes=1)
         self.ok(call(self.s3, "GET", "info"))
         cluster.volumes[0].kill()
         wait_for("info fails", lambda: call(self.s3, "GET", "info").status == 503)
@@ -134,7 +134,7 @@ class SeveralMasters(ClientsTest, MastersTest):
 
     def test_through_a_follower(self):
         cluster = self.new_masters(masters=2, etcds=1, **self.options())
-        self.enter(cluster.only_follower(), account=ROOT)
+        self.use_new_bucket(cluster.only_follower(), account=ROOT)
         self.check_clients_are_told_apart()
 
 
@@ -145,5 +145,5 @@ class SeveralShards(ClientsTest, ShardsTest):
         store = self.new_store(Guarded, **{**options, "master_options": first_options})
         second = store.join([*options["master_options"], "--s3", str(free_port())])
         for master in (store.master, second):
-            self.enter(master, account=ROOT)
+            self.use_new_bucket(master, account=ROOT)
             self.check_clients_are_told_apart()

@@ -52,7 +52,7 @@ class OneMaster(ClusterTest):
         status = cluster.run_larder("status", "--tls-ca", CA.cert, exit_status=ANY)
         self.assertIn("a TLS certificate expires", status.stdout)
         with Console(cluster, "--tls-ca", CA.cert) as console:
-            console.shows("TLS certificate expires")
+            console.wait_for_text("TLS certificate expires")
         self.assertEqual(cluster.master.log_text().count(LOGGED), 1)
 
         replace_certificate(tls, age_days=0)

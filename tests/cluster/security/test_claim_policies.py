@@ -22,7 +22,7 @@ def in_group(name):
 class ClaimPolicies(WebIdentityTest):
     def setUp(self):
         super().setUp()
-        self.serve("--oidc-policies", "home,readonly")
+        self.start_sso_store("--oidc-policies", "home,readonly")
         self.ok(self.s3.put("/home"))
 
     def set_home_policy(self, *statements):

@@ -81,12 +81,12 @@ class DownloadPermissionTest(S3Test):
                        self.cdn.get("/media", versions=""), self.cdn.get("/media", uploads=""),
                        self.cdn.get("/media", expires=60), self.cdn.get(key, uploadId="1"),
                        self.cdn.put(key, b""), self.cdn.delete(key), self.cdn.get("/app/k")):
-            self.refused(answer, 403, "AccessDenied")
+            self.assert_s3_error(answer, 403, "AccessDenied")
 
     def test_accounts_share_public_reads_but_not_writes(self):
         keys = self.fill("/public")
         self.ok(self.app.put("/app"))
-        self.refused(self.app.get(keys[0]), 403, "AccessDenied")
+        self.assert_s3_error(self.app.get(keys[0]), 403, "AccessDenied")
 
         # Public downloads apply to every account, and allow no listing.
         self.change_public_access("add", "anonymous", "--bucket", "public")
@@ -96,7 +96,7 @@ class DownloadPermissionTest(S3Test):
                 self.assertEqual(self.ok(answer).body, b"data")
             self.ok(self.app.copy(key, "/app/s3-copy"))
             self.expect(self.native(APP, "PUT", "/app/copy%d?from=%s" % (number, key)), 201)
-        self.refused(self.app.get("/public"), 403, "AccessDenied")
+        self.assert_s3_error(self.app.get("/public"), 403, "AccessDenied")
         self.expect(self.native(None, "GET", "/public/?list"), 401)
         self.assertEqual(texts(self.app.get("/"), "Buckets/Bucket/Name"), ["app"])
 
@@ -106,10 +106,10 @@ class DownloadPermissionTest(S3Test):
         self.assertEqual(len(texts(self.ok(self.app.get("/public")), "Contents/Key")), 2)
         self.ok(self.native(CDN, "GET", "/public/?list"))
         self.assertEqual(texts(self.app.get("/"), "Buckets/Bucket/Name"), ["app", "public"])
-        self.refused(self.app.put(keys[0], b""), 403, "AccessDenied")
+        self.assert_s3_error(self.app.put(keys[0], b""), 403, "AccessDenied")
         self.expect(self.native(APP, "DELETE", keys[0]), 403)
 
         # Without public access, the other accounts lose their access too.
         self.change_public_access("remove", "anonymous")
         self.wait_until_all_shards_return((401,), keys[0])
-        self.refused(self.app.get(keys[0]), 403, "AccessDenied")
+        self.assert_s3_error(self.app.get(keys[0]), 403, "AccessDenied")

@@ -1,6 +1,6 @@
 """Several issuers in one store: no token, grant or name of one issuer counts for another.
 
-serve() starts a store that trusts the main issuer, `self.issuer`. token() and session() use that issuer. A
+start_sso_store() starts a store that trusts the main issuer, `self.issuer`. token() and session() use that issuer. A
 grant such as "same=home" gives the policy "home" to the subject "same".
 """
 from command_runner import ANY
@@ -15,7 +15,7 @@ class ExtraIssuers(WebIdentityTest):
     def test_a_subject_stays_with_its_issuer(self):
         jobs = self.new_issuer(keys=[ec_key("jobs")], tls=False)
         people = ["--oidc-subject", "same=home", "--oidc-policies", "readwrite"]
-        self.serve(*people, "--oidc-extra-issuer", f"{jobs.url} audience=jobs subject=same=home")
+        self.start_sso_store(*people, "--oidc-extra-issuer", f"{jobs.url} audience=jobs subject=same=home")
         homes = [statement("s3:PutObject", f"arn:aws:s3:::*/{name}/*")
                  for name in ("${aws:username}", "${jwt:sub}")]
         self.key("policy", "set", "home", "-", data=policy(*homes))
@@ -31,8 +31,8 @@ class ExtraIssuers(WebIdentityTest):
                 self.expect(session.put(f"{self.bucket}/{folder}/a", b""), 200 if session is owner else 403)
 
         # Neither issuer can sign a token in the name of the other.
-        self.invalid(jobs.token(sub="same", iss=self.issuer.url), "signature")
-        self.invalid(self.token(sub="same", aud="jobs", iss=jobs.url), "signature")
+        self.assert_invalid_token(jobs.token(sub="same", iss=self.issuer.url), "signature")
+        self.assert_invalid_token(self.token(sub="same", aud="jobs", iss=jobs.url), "signature")
 
         # Removing the extra issuer ends only its own sessions.
         self.restart(*self.issuer.options(*people))
@@ -43,8 +43,8 @@ class ExtraIssuers(WebIdentityTest):
         jobs = self.new_issuer(tls=False)
         jobs.down = True
         url = f"http://jobs.localhost:{jobs.port}"  # Only libcurl knows that this name is on loopback.
-        self.serve("--oidc-policies", "readwrite",
-                   "--oidc-extra-issuer", f"{url} audience=jobs subject=a=readonly insecure-http")
+        self.start_sso_store("--oidc-policies", "readwrite",
+                             "--oidc-extra-issuer", f"{url} audience=jobs subject=a=readonly insecure-http")
         self.assertEqual(self.abilities(self.session()), "rw")  # The main issuer still works.
 
         def status():

@@ -28,7 +28,7 @@ class FipsTest(S3Test):
         # Only child processes are affected, because Python has already loaded its configuration.
         self.enterContext(mock.patch.dict(os.environ, OPENSSL_CONF=file_with(FIPS_CONFIG)))
         self.assertIn("unsupported", run_command("openssl", "md5", data="abc", exit_status=FAILURE).stderr)
-        self.cluster = self.store()
+        self.cluster = self.start_s3_store()
 
     def test_put_and_get(self):
         for size in (5, 2 * MIB):
@@ -48,11 +48,11 @@ class FipsTest(S3Test):
     def test_s3_etags(self):
         key = self.bucket + "/single"
         self.assertEqual(self.ok(self.s3.put(key, b"value")).headers["etag"], etag(b"value"))
-        self.has(key, b"value", {"etag": etag(b"value")})
+        self.assert_object(key, b"value", {"etag": etag(b"value")})
 
         key, parts = self.bucket + "/multipart", [PART, b"end"]
         self.assertEqual(text(self.put_in_parts(key, parts), "ETag"), joined_etag(parts))
-        self.has(key, b"".join(parts), {"etag": joined_etag(parts)})
+        self.assert_object(key, b"".join(parts), {"etag": joined_etag(parts)})
 
     def test_s3_content_md5_of_xml_body(self):
         def delete(body, hashed):
@@ -60,5 +60,5 @@ class FipsTest(S3Test):
             return self.s3.post(self.bucket, body, {"Content-MD5": digest}, delete="")
 
         body = delete_document(["key"])
-        self.refused(delete(body, b"other"), 400, "BadDigest")
+        self.assert_s3_error(delete(body, b"other"), 400, "BadDigest")
         self.ok(delete(body, body))

@@ -1,7 +1,7 @@
 """A web page of another site cannot change a store that has no access keys.
 
 A browser names the page's site in the header Origin. In DNS rebinding, a site points its own host name at the
-store, so that Origin and Host agree. enter() creates `self.bucket`, and the S3 client `self.s3`.
+store, so that Origin and Host agree. use_new_bucket() creates `self.bucket`, and the S3 client `self.s3`.
 """
 from harness import Cluster, fetch, raw
 from s3 import S3Test, endpoint_of, with_endpoint
@@ -31,7 +31,7 @@ class OpenStore(S3Test):
         return endpoint_of(self.cluster.master).request("POST", self.bucket, FORM, headers, **query)
 
     def test_forms(self):
-        self.enter(self.cluster.master)
+        self.use_new_bucket(self.cluster.master)
         # Any page can make its origin "null". A signature in the URL does not help, because a store without
         # access keys cannot check it.
         for origin in FOREIGN, "null":
@@ -58,7 +58,7 @@ class OpenStore(S3Test):
         self.expect(fetch("GET", self.cluster.url + "/k?relay", None, {"Origin": FOREIGN}), 200)
 
     def test_a_page_that_points_its_own_name_at_the_store(self):
-        self.enter(self.cluster.master)
+        self.use_new_bucket(self.cluster.master)
         key, s3 = self.bucket + "/k", endpoint_of(self.cluster.master)
         self.expect(self.s3.put(key, b"private"), 200)
 

@@ -23,7 +23,7 @@ class Names(WebIdentityTest):
 
     def setUp(self):
         super().setUp()
-        self.serve("--oidc-policies", "*")
+        self.start_sso_store("--oidc-policies", "*")
         source = Cluster(**with_endpoint("--credentials", file_with("minio its-secret admin\n"), volumes=1))
         self.addCleanup(source.close)
         self.source = endpoint_of(source.master, account=("minio", "its-secret"))

@@ -15,7 +15,7 @@ class DifferentFiles(FailoverTest):
     def test_an_unchanged_file_does_not_undo_a_later_import(self):
         first, second, third = machines = self.new_hosts(3)
         (first / "accounts").write_text(OWNER + "gone gone-secret read\n")
-        self.found(first, "--credentials", "accounts")
+        self.found_store(first, "--credentials", "accounts")
         for machine in (second, third):
             self.join(machine, first)
         mirror = third.seen(third.home / "security/credentials")

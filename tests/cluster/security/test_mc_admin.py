@@ -49,13 +49,13 @@ class AdminTest(S3Test):
 
         # A new user may do nothing until a policy is attached.
         self.admin("PUT", "add-user", NEW_USER, accessKey="ann")
-        self.refused(ann.put(key, b"v"), 403, "AccessDenied")
+        self.assert_s3_error(ann.put(key, b"v"), 403, "AccessDenied")
         document = json.dumps(policy(("Allow", "*", self.bucket[1:] + "/*"))).encode()
         self.admin("PUT", "add-canned-policy", document, name="app")
         attachment = {"user": "ann", "policies": ["app"]}
         result = decrypt(ROOT[1], self.admin("POST", ATTACH, attachment))
         self.assertEqual(result["policiesAttached"], ["app"])
-        self.refused(call(self.s3, "POST", ATTACH, attachment), 400, "XMinioAdminPolicyChangeAlreadyApplied")
+        self.assert_s3_error(call(self.s3, "POST", ATTACH, attachment), 400, "XMinioAdminPolicyChangeAlreadyApplied")
         self.assert_read_status(ann, self.bucket, 200)
         self.ok(ann.put(key, b"v"))
         self.assertEqual(decrypt(ROOT[1], self.admin("GET", "list-users")),
@@ -72,7 +72,7 @@ class AdminTest(S3Test):
 
         # Only an administrator can set a quota.
         self.admin("PUT", "set-bucket-quota", b'{"quota":4096}', bucket=self.bucket[1:])
-        self.refused(call(ann, "PUT", "set-bucket-quota", b"{}", bucket=self.bucket[1:]), 403, "AccessDenied")
+        self.assert_s3_error(call(ann, "PUT", "set-bucket-quota", b"{}", bucket=self.bucket[1:]), 403, "AccessDenied")
         self.assertEqual(json.loads(self.admin("GET", "get-bucket-quota", bucket=self.bucket[1:]))["quota"],
                          4096)
 
@@ -95,15 +95,15 @@ class OneMaster(AdminTest):
     def setUp(self):
         options = self.options()
         self.log = self.enterContext(tempfile.TemporaryDirectory())
-        self.cluster = self.store(*options.pop("master_options"), "--access-log", "changes",
-                                  "--access-log-dir", self.log, account=ROOT, **options)
+        self.cluster = self.start_s3_store(*options.pop("master_options"), "--access-log", "changes",
+                                           "--access-log-dir", self.log, account=ROOT, **options)
 
     def test_changes_take_effect_and_are_logged(self):
         # An object with the path of an admin command must not interfere with that command.
         self.ok(self.s3.put("/minio"))
         self.ok(self.s3.put(PATH + "list-users", b"an object"))
         self.provision(self.cluster.master)
-        self.has(PATH + "list-users", b"an object")
+        self.assert_object(PATH + "list-users", b"an object")
         for fields in ({"operation": "AddUser", "detail": "account-stored ann", "bucket": None},
                        {"operation": "CreatePolicy", "detail": "account-stored policy#app"},
                        {"operation": "AttachPolicy", "detail": "account-stored ann"},
@@ -140,16 +140,16 @@ class OneMaster(AdminTest):
         # policy, which is not accepted here, and a secret key that would add a line to a credentials file.
         for body in (b"", user, encrypt("another-secret", user), encrypt(ROOT[1], user)[:-1],
                      {**NEW_USER, "policy": "readonly"}, {"secretKey": "password admin\nx y"}):
-            self.refused(call(self.s3, "PUT", "add-user", body, accessKey="ann"), 400, INVALID)
-        self.refused(call(self.s3, "PUT", "add-user", bytes(65537), accessKey="ann"), 400,
-                     "MaxMessageLengthExceeded")  # The limit is 64 KiB.
+            self.assert_s3_error(call(self.s3, "PUT", "add-user", body, accessKey="ann"), 400, INVALID)
+        self.assert_s3_error(call(self.s3, "PUT", "add-user", bytes(65537), accessKey="ann"), 400,
+                             "MaxMessageLengthExceeded")  # The limit is 64 KiB.
         # These names are invalid or reserved, or belong to the credentials file.
         for name in ("", "anonymous", "Anonymous", "policy#readonly", "two words", "operator"):
             self.expect(call(self.s3, "PUT", "add-user", NEW_USER, accessKey=name), 400, 403)
         for body in (b"", b'{"quota":-1}', b'{"rate":1}', b'{"quota":1,"quotatype":"fifo"}'):
-            self.refused(call(self.s3, "PUT", "set-bucket-quota", body, bucket=self.bucket[1:]), 400, INVALID)
-        self.refused(call(self.s3, "POST", ATTACH, {"group": "g", "policies": ["readonly"]}), 404,
-                     "XMinioAdminNoSuchGroup")
+            self.assert_s3_error(call(self.s3, "PUT", "set-bucket-quota", body, bucket=self.bucket[1:]), 400, INVALID)
+        self.assert_s3_error(call(self.s3, "POST", ATTACH, {"group": "g", "policies": ["readonly"]}), 404,
+                             "XMinioAdminNoSuchGroup")
         self.assertEqual(decrypt(ROOT[1], self.admin("GET", "list-users")), {})
 
     def test_bad_requests_change_no_group(self):
@@ -188,7 +188,7 @@ class OneMaster(AdminTest):
 
 class OpenStore(AdminTest):
     def test_has_quotas_but_no_users(self):
-        self.store(volumes=1)
+        self.start_s3_store(volumes=1)
         self.admin("PUT", "set-bucket-quota", b'{"size":1}', bucket=self.bucket[1:])
         self.assertIn(b"open to everyone", self.expect(call(self.s3, "GET", "list-users"), 501).body)
 
@@ -199,7 +199,7 @@ class SeveralMasters(AdminTest, MastersTest):
     def test_through_a_follower(self):
         cluster = self.new_masters(masters=2, etcds=1, **self.options())
         follower = cluster.only_follower()
-        self.enter(follower, account=ROOT)
+        self.use_new_bucket(follower, account=ROOT)
         self.provision(follower)
 
 
@@ -208,5 +208,5 @@ class SeveralShards(AdminTest, ShardsTest):
         store = self.new_store(Guarded, **self.options())
         first, second = (store.join([*store.master_options, "--s3", str(free_port())]) for _ in range(2))
         for master, other in ((first, second), (second, first)):
-            self.enter(master, account=ROOT)
+            self.use_new_bucket(master, account=ROOT)
             self.provision(other)

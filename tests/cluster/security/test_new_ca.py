@@ -90,7 +90,7 @@ class SeveralMachines(FailoverTest):
 
     def test_old_tokens_and_disks(self):
         first, second, late = self.new_hosts(3)
-        self.found(first, "--no-failover")
+        self.found_store(first, "--no-failover")
         self.join(second, first, "b")
         self.stored, old = self.fill(first, objects(2)), ca_key(first)
 
@@ -119,7 +119,7 @@ class SeveralMachines(FailoverTest):
 
     def test_the_master_gets_the_new_secret_from_a_token(self):
         first, second = self.new_hosts(2)
-        self.found(first)
+        self.found_store(first)
         self.join(second, first)
         first.stop()
         second.stop()
@@ -135,7 +135,7 @@ class SeveralMachines(FailoverTest):
 
     def test_a_returning_machine_without_tls(self):
         first, second = self.new_hosts(2)
-        self.found(first, "--no-tls")
+        self.found_store(first, "--no-tls")
         self.join(second, first)
         second.stop()
 

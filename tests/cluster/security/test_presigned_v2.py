@@ -1,7 +1,7 @@
 """A presigned URL of Signature Version 2 allows only what it was signed for.
 
 A selector is a query parameter that chooses another operation, such as ?acl. An override is a parameter that
-sets a header of the response. Each test has a bucket with object lock, and hold() and put() act on its
+sets a header of the response. Each test has a bucket with object lock, and put_legal_hold() and put() act on its
 `object_key`.
 """
 import hmac
@@ -18,7 +18,7 @@ ROOT = ("root", "the-secret-of-root")
 
 class PresignedTest(LockTest):
     def setUp(self):
-        self.store("--credentials", file_with("%s %s admin\n" % ROOT), account=ROOT, volumes=1)
+        self.start_s3_store("--credentials", file_with("%s %s admin\n" % ROOT), account=ROOT, volumes=1)
 
     def send(self, method, path, signed, sent, body=None):
         """Signs the query `signed`, and sends the query `sent`."""
@@ -30,13 +30,13 @@ class PresignedTest(LockTest):
 
     def test_a_selector_cannot_be_appended(self):
         self.ok(self.send("PUT", self.object_key, "", "", b"value"))
-        self.ok(self.hold("ON"))
+        self.ok(self.put_legal_hold("ON"))
 
         # A URL for an upload can change neither the legal hold nor the retention.
         off = b"<LegalHold><Status>OFF</Status></LegalHold>"
-        self.denied(self.send("PUT", self.object_key, "", "legal-hold", off))
+        self.assert_denied(self.send("PUT", self.object_key, "", "legal-hold", off))
         retention = "<Retention><Mode>COMPLIANCE</Mode><RetainUntilDate>%s</RetainUntilDate></Retention>"
-        self.denied(self.send("PUT", self.object_key, "", "retention", (retention % LATE).encode()))
+        self.assert_denied(self.send("PUT", self.object_key, "", "retention", (retention % LATE).encode()))
         # The object has no retention mode or date, and still has its legal hold.
         self.assertEqual(self.lock_of(self.object_key), (None, None, "ON"))
 

@@ -4,9 +4,9 @@ The sessions of single sign-on are derived from the sign-in secret, so `larder k
 replacing it. The store keeps it among the access keys, as "policy#sign-in#secret". A mirror is a credentials
 file that is a copy of the stored access keys, and ends with a stamp, "#revision=NUMBER DIGEST...".
 
-serve() starts a store that trusts a mock issuer, and session() signs in with the group "readwrite". With
+start_sso_store() starts a store that trusts a mock issuer, and session() signs in with the group "readwrite". With
 GRANTS, the groups "readonly" and "readwrite" get the built-in policies of those names. abilities() returns
-"r" if a session may read the test's object, followed by "w" if it may write. ended() checks that it may do
+"r" if a session may read the test's object, followed by "w" if it may write. assert_ended() checks that it may do
 neither.
 """
 import base64
@@ -52,11 +52,11 @@ class SignInSecret(WebIdentityTest):
         older = mirror(1000, "removed")
         self.security = ["--credentials", file_with(older), "--credentials-role", "mirror",
                          *self.secret.options]
-        self.serve(*GRANTS)
+        self.start_sso_store(*GRANTS)
         return older
 
     def test_the_first_sign_in_waits_for_the_secret(self):
-        store = self.serve(*GRANTS, start=False)
+        store = self.start_sso_store(*GRANTS, start=False)
         body = urlencode({"Action": "AssumeRoleWithWebIdentity", "WebIdentityToken": self.token()}).encode()
         store.volumes[0].start()
         # The request arrives as soon as the master is ready, and is not repeated.
@@ -66,7 +66,7 @@ class SignInSecret(WebIdentityTest):
             self.ok(S3(int(store.master.option("--s3"))).post("/", body, FORM))
 
     def test_an_audience_with_a_space_is_one_audience(self):
-        self.serve(*GRANTS, "--oidc-audience", "jobs builds")
+        self.start_sso_store(*GRANTS, "--oidc-audience", "jobs builds")
         self.assertIn("'jobs builds' counts as one value", self.master.log_text())
         self.ok(exchange(self.s3.port, self.token(aud="jobs builds")))
         self.expect(exchange(self.s3.port, self.token(aud="jobs")), 400)
@@ -80,7 +80,7 @@ class SignInSecret(WebIdentityTest):
         stored = self.merge(outdated + "\n" + mirror(2000, "added"))
         self.assertIn("secret-of-added", stored)
         self.assertNotIn("secret-of-removed", stored)
-        self.ended(session)
+        self.assert_ended(session)
         self.assertEqual(self.abilities(self.session()), "rw")
 
     def test_a_table_that_was_outdated_ends_its_sessions(self):
@@ -89,7 +89,7 @@ class SignInSecret(WebIdentityTest):
         self.secret_line(older)
         session = self.session()
         self.merge(mirror(2000, "added"))
-        self.ended(session)
+        self.assert_ended(session)
 
     def test_the_secret_does_not_make_offline_edits_conflict(self):
         older = self.serve_restored()
@@ -99,7 +99,7 @@ class SignInSecret(WebIdentityTest):
         self.assertIn("secret-of-typed", self.merge(older.replace("#revision=1000", EDIT)))
 
     def test_no_file_uncovers_a_built_in_policy_that_sessions_have(self):
-        self.serve(*GRANTS)
+        self.start_sso_store(*GRANTS)
         session = self.session()
         # Read-only policies replace two built-in ones. GRANTS lets sessions have only the first of them.
         for name in "readwrite", "writeonly":
@@ -117,12 +117,12 @@ class SignInSecret(WebIdentityTest):
                 self.assertEqual(self.abilities(session), "r")
 
     def test_a_copy_of_its_line_in_the_file_keeps_no_session_alive(self):
-        self.serve(*GRANTS)
+        self.start_sso_store(*GRANTS)
         session = self.session()
         # This replaces the file of --credentials.
         self.security[1] = file_with(f"{ROOT[0]} {ROOT[1]} keys\n{self.secret_line('#')}\n")
         self.restart(*self.issuer.options(*GRANTS))
         wait_for("the session works", lambda: session.get(self.object).status == 200)
         self.key("end-sessions")
-        self.ended(session)
+        self.assert_ended(session)
         self.assertEqual(self.abilities(self.session()), "rw")

@@ -200,7 +200,7 @@ class OneMaster(KeysTest, BackupTest):
         app = self.add_key(cluster.master, "app")
         cluster.master.stop()
         clock = Clock(cluster.path("clock"))
-        clock.govern(cluster.master)
+        clock.apply_to(cluster.master)
         clock.shift(-YEAR)
         cluster.start_master(ready=False)
         wait_for_log(cluster.master, "event=clock-trusted")

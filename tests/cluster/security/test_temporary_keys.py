@@ -1,6 +1,6 @@
 """Temporary access keys: what STS refuses, what a session may do, and how it follows its parent.
 
-ask() sends AssumeRole to the Security Token Service (STS). Session.of(parent) returns an S3 client with the
+assume_role() sends AssumeRole to the Security Token Service (STS). Session.of(parent) returns an S3 client with the
 resulting temporary access key, and but() returns a copy with one part changed. `self.s3` is root's client,
 and `expires=` makes a request presigned.
 
@@ -23,7 +23,7 @@ from harness import curl, free_port
 from masters import MastersTest
 from s3 import S3, S3Test, b64, delete_document, endpoint_of, files_of, sha256, text, texts, with_endpoint
 from s3_stores import ANN, READER, ROOT, Guarded, S3Masters
-from sessions import FORM, Session, ask, for_sts, forge, policy, put_in_signed_chunks, statement
+from sessions import FORM, Session, assume_role, for_sts, forge, policy, put_in_signed_chunks, statement
 from shards import ShardsTest
 from waiting import wait_for, wait_for_log
 
@@ -59,7 +59,7 @@ class SessionTest(S3Test):
 class OneMaster(SessionTest):
     def start_store(self, *more):
         cluster = self.new_cluster(**self.options(*more))
-        self.enter(cluster.master, account=ROOT)
+        self.use_new_bucket(cluster.master, account=ROOT)
         return cluster
 
     def test_what_sts_refuses(self):
@@ -79,10 +79,10 @@ class OneMaster(SessionTest):
 
         # Invalid parameters, policies and actions are refused.
         for seconds in (899, 604801, "", "-1", "1h", 2 ** 64 + 3600):
-            self.sts_refused(ask(s3, DurationSeconds=seconds), 400, "InvalidArgument", "DurationSeconds")
+            self.sts_refused(assume_role(s3, DurationSeconds=seconds), 400, "InvalidArgument", "DurationSeconds")
         # These parameters are unsupported or misspelled.
         for name in ("PolicyArns.member.1.arn", "SerialNumber", "TokenCode", "policy", "Policy.1"):
-            self.sts_refused(ask(s3, **{name: "x"}), 400, "InvalidArgument", f"'{name}'")
+            self.sts_refused(assume_role(s3, **{name: "x"}), 400, "InvalidArgument", f"'{name}'")
         # These are repeated, badly encoded, or have a name that needs escaping in the XML of the error.
         for more, name in ((b"Policy=a&Policy=b", "Policy"), (b"RoleArn=a&RoleArn=a", "RoleArn"),
                            (b"Policy=%zz", "Policy"), (b"Policy=a%00", "Policy"), (b"<a>\1\xff=1", "<a>")):
@@ -97,9 +97,9 @@ class OneMaster(SessionTest):
                     policy({"Effect": "Allow", "Action": "s3:*", "NotResource": "bucket/*"}),
                     policy({"Effect": "Allow", "Action": "kms:Decrypt"}),
                     policy({**everything, "Condition": {"Bool": {"aws:Unknown": "true"}}})):
-            self.sts_refused(ask(s3, Policy=bad), 400, "MalformedPolicyDocument")
-        self.sts_refused(ask(s3, RoleArn="x" * BODY_BYTES_MAX), 400, "MaxMessageLengthExceeded")
-        self.sts_refused(ask(s3, Action="GetFederationToken"), 501, "NotImplemented")
+            self.sts_refused(assume_role(s3, Policy=bad), 400, "MalformedPolicyDocument")
+        self.sts_refused(assume_role(s3, RoleArn="x" * BODY_BYTES_MAX), 400, "MaxMessageLengthExceeded")
+        self.sts_refused(assume_role(s3, Action="GetFederationToken"), 501, "NotImplemented")
 
         # The request must have a permanent access key's signature in its header, which must cover the body.
         body = b"Action=AssumeRole"
@@ -107,10 +107,10 @@ class OneMaster(SessionTest):
             answer = s3.post("/", body, {**FORM, "x-amz-content-sha256": claimed})
             self.sts_refused(answer, 400, "XAmzContentSHA256Mismatch")
         anonymous = endpoint_of(cluster.master)
-        self.sts_refused(ask(anonymous), 403, "AccessDenied")
-        self.sts_refused(ask(Session.of(s3)), 403, "AccessDenied")
+        self.sts_refused(assume_role(anonymous), 403, "AccessDenied")
+        self.sts_refused(assume_role(Session.of(s3)), 403, "AccessDenied")
         self.sts_refused(s3.post("/", body, FORM, expires=60), 403, "AccessDenied")
-        self.sts_refused(ask(S3(s3.port, (ROOT[0], "wrong"))), 403, "SignatureDoesNotMatch")
+        self.sts_refused(assume_role(S3(s3.port, (ROOT[0], "wrong"))), 403, "SignatureDoesNotMatch")
         self.expect(anonymous.post("/", body, {**FORM, **basic(":".join(ROOT))}), 403)
 
     def test_the_callers_identity_is_a_principal(self):
@@ -120,7 +120,7 @@ class OneMaster(SessionTest):
 
         def allow(client):
             """Sets a bucket policy that lets the client's ARN write, and returns the response."""
-            arn = text(ask(client, Action="GetCallerIdentity"), "GetCallerIdentityResult/Arn")
+            arn = text(assume_role(client, Action="GetCallerIdentity"), "GetCallerIdentityResult/Arn")
             rule = statement("s3:PutObject", "arn:aws:s3:::named/*", Principal={"AWS": arn})
             return root.put("/named", policy(rule).encode(), policy="")
 
@@ -138,12 +138,12 @@ class OneMaster(SessionTest):
         session = Session.of(reader, Policy=policy(statement("s3:*", "*", "Deny")))
         for client, arn in ((reader, "arn:aws:iam::000000000000:user/reader"),
                             (session, "arn:aws:sts::000000000000:assumed-role/larder/" + session.key)):
-            response = self.ok(ask(client, Action=action))
+            response = self.ok(assume_role(client, Action=action))
             self.assertEqual(text(response, action + "Result/Arn"), arn)
             self.assertEqual(text(response, action + "Result/Account"), "000000000000")
 
-        self.sts_refused(ask(endpoint_of(master), Action=action), 403, "AccessDenied")
-        self.sts_refused(ask(session.but(secret="wrong"), Action=action), 403, "SignatureDoesNotMatch")
+        self.sts_refused(assume_role(endpoint_of(master), Action=action), 403, "AccessDenied")
+        self.sts_refused(assume_role(session.but(secret="wrong"), Action=action), 403, "SignatureDoesNotMatch")
 
     def test_sts_needs_its_own_signature_and_accepts_a_byte_order_mark(self):
         self.start_store()
@@ -151,7 +151,7 @@ class OneMaster(SessionTest):
             self.sts_refused(self.s3.post("/", b"Action=AssumeRole", FORM), 403, "AccessDenied", "'sts'")
         session = Session.of(self.s3, Policy="\ufeff" + policy(statement("s3:ListBucket", "*")))
         self.ok(session.get(self.bucket))
-        self.refused(session.put(self.bucket + "/a", b"x"), 403, "AccessDenied")
+        self.assert_s3_error(session.put(self.bucket + "/a", b"x"), 403, "AccessDenied")
 
     def test_sharing_and_extra_actions(self):
         cluster = self.start_store()
@@ -174,7 +174,7 @@ class OneMaster(SessionTest):
                 creator.put("/new", tags),
                 creator.put("/new", None, {"x-amz-bucket-object-lock-enabled": "true"}))):
             with self.subTest(case):
-                self.refused(answer, 403, "AccessDenied")
+                self.assert_s3_error(answer, 403, "AccessDenied")
                 self.assertIn("policy of this temporary access key", text(answer, "Message"))
 
         # It can make an object private, and can share an object that it may read.
@@ -230,7 +230,7 @@ class OneMaster(SessionTest):
 
         # A request without its token is told which variable is missing.
         missing = S3(session.port, session.account).get(self.bucket)
-        self.refused(missing, 403, "InvalidAccessKeyId")
+        self.assert_s3_error(missing, 403, "InvalidAccessKeyId")
         self.assertIn("AWS_SESSION_TOKEN", text(missing, "Message"))
 
         # A wrong token gets the same advice, and the message does not reveal whether the parent exists.
@@ -240,15 +240,15 @@ class OneMaster(SessionTest):
             bad = session.but(token=token)
             for answer in (bad.get(self.bucket), bad.get(self.bucket, expires=60),
                            post_form(bad, self.bucket, "form")):
-                self.refused(answer, 403, "SignatureDoesNotMatch")
+                self.assert_s3_error(answer, 403, "SignatureDoesNotMatch")
                 self.assertIn("AWS_SESSION_TOKEN", text(answer, "Message"))
                 messages.add(text(answer, "Message"))
         self.assertEqual(len(messages), 2, "one for forms and one for other requests, whoever the parent is")
 
     def test_a_store_without_credentials(self):
-        self.store(volumes=1)
-        self.sts_refused(ask(self.s3), 501, "NotImplemented", "--credentials")
-        self.ok(ask(self.s3, Action="GetCallerIdentity"))
+        self.start_s3_store(volumes=1)
+        self.sts_refused(assume_role(self.s3), 501, "NotImplemented", "--credentials")
+        self.ok(assume_role(self.s3, Action="GetCallerIdentity"))
 
     def test_a_policy_for_one_table(self):
         self.start_store()
@@ -275,7 +275,7 @@ class OneMaster(SessionTest):
         # The session can use the folder t/, and can read the tagged object.
         self.assertEqual(self.ok(session.get(bucket + "/t/a")).body, b"value")
         self.ok(session.get(bucket + "/tagged"))
-        self.refused(session.get(bucket + "/t/missing"), 404, "NoSuchKey")
+        self.assert_s3_error(session.get(bucket + "/t/missing"), 404, "NoSuchKey")
         self.assertEqual(texts(session.get(bucket, prefix="t/"), "Contents/Key"), ["t/a", "t/secret"])
         self.assertEqual(texts(session.get("/"), "Buckets/Bucket/Name"), [name])
         self.ok(session.copy(bucket + "/t/a", bucket + "/t/copy"))
@@ -283,7 +283,7 @@ class OneMaster(SessionTest):
         self.ok(session.put(bucket + "/t/parts", b"part", uploadId=upload, partNumber=1))
 
         # Everything else is refused.
-        foreign = self.upload(bucket + "/u/parts", [b"part"])
+        foreign = self.begin_multipart(bucket + "/u/parts", [b"part"])
         for answer in (session.get(bucket + "/u/a"), session.get(bucket + "/u/missing"),
                        session.get(bucket + "/t/secret"),
                        session.get(bucket + "/t/secret", versionId="null"),
@@ -296,12 +296,12 @@ class OneMaster(SessionTest):
                        session.post(bucket + "/u/parts", uploads=""),
                        session.put(bucket + "/u/parts", b"x", uploadId=foreign, partNumber=1),
                        session.complete(bucket + "/u/parts", foreign, [b"part"])):
-            self.refused(answer, 403, "AccessDenied")
+            self.assert_s3_error(answer, 403, "AccessDenied")
             self.assertIn("policy of this temporary access key", text(answer, "Message"))
 
         # A new session can finish the upload, and a batch deletes only what the policy allows.
         self.ok(Session.of(self.s3, Policy=table).complete(bucket + "/t/parts", upload, [b"part"]))
-        self.has(bucket + "/t/parts", b"part")
+        self.assert_object(bucket + "/t/parts", b"part")
         answer = self.ok(session.post(bucket, delete_document(["t/a", "t/secret", "u/a"]), delete=""))
         self.assertEqual((texts(answer, "Deleted/Key"), texts(answer, "Error/Key")),
                          (["t/a"], ["t/secret", "u/a"]))
@@ -314,16 +314,16 @@ class OneMaster(SessionTest):
         self.ok(self.s3.put("/home"))
         ann = Session.of(S3(self.s3.port, ANN), Policy=everything)
         self.ok(ann.put("/home/ann/a", b"x"))
-        self.refused(ann.put("/home/bob/a", b"x"), 403, "AccessDenied")
-        self.refused(Session.of(S3(self.s3.port, READER)).put("/home/a", b"x"), 403, "AccessDenied")
+        self.assert_s3_error(ann.put("/home/bob/a", b"x"), 403, "AccessDenied")
+        self.assert_s3_error(Session.of(S3(self.s3.port, READER)).put("/home/a", b"x"), 403, "AccessDenied")
         denial = policy(statement("s3:GetObject", ARN + "home/*", "Deny", Principal={"AWS": "ann"})).encode()
         self.expect(self.s3.put("/home", denial, policy=""), 204)
-        self.refused(ann.get("/home/ann/a"), 403, "AccessDenied")
+        self.assert_s3_error(ann.get("/home/ann/a"), 403, "AccessDenied")
 
         # Even a session of root administers nothing, and works only on the S3 port.
         for root in (Session.of(self.s3), Session.of(self.s3, Policy=everything)):
             for answer in (root.put("/home", denial, policy=""), root.delete("/home", policy="")):
-                self.refused(answer, 403, "AccessDenied")
+                self.assert_s3_error(answer, 403, "AccessDenied")
                 self.assertIn("never has the admin permission", text(answer, "Message"))
             for path in ("/home/ann/a", "/admin/metrics", "/admin/accounts", "/admin/buckets/"):
                 answer = self.expect(root.but(port=cluster.master.port).get(path), 403)
@@ -336,7 +336,7 @@ class OneMaster(SessionTest):
 
         # Chunks must be signed with the session's secret key.
         self.ok(put_in_signed_chunks(ann, "/home/ann/chunks", b"value"))
-        self.has("/home/ann/chunks", b"value")
+        self.assert_object("/home/ann/chunks", b"value")
         self.expect(put_in_signed_chunks(ann, "/home/ann/chunks", b"other", ANN[1]), 403)
 
     def test_a_changed_token_is_refused(self):
@@ -352,21 +352,21 @@ class OneMaster(SessionTest):
 
         # With the parent's secret key, a well-formed token works, unless it expired in 1970.
         self.ok(forge(port, ROOT[1], unrestricted).get(self.bucket))
-        self.refused(forge(port, ROOT[1], "1 1000 root\n").get(self.bucket), 400, "ExpiredToken")
+        self.assert_s3_error(forge(port, ROOT[1], "1 1000 root\n").get(self.bucket), 400, "ExpiredToken")
 
     def test_expiry_and_logs(self):
         cluster = self.new_cluster(**self.options(), start=False)
         clock, directory = Clock(cluster.path("clock")), cluster.path("access-log")
         cluster.master.argv += ["--access-log", "all", "--access-log-dir", directory]
-        clock.govern(cluster.master)
+        clock.apply_to(cluster.master)
         cluster.volumes[0].start()
         cluster.start_master()
-        self.enter(cluster.master, account=ROOT)
+        self.use_new_bucket(cluster.master, account=ROOT)
 
         # The logs name the session, but contain neither its token nor its secret key.
         short, long = Session.of(self.s3, DurationSeconds=900), Session.of(self.s3)
         self.ok(short.put(self.bucket + "/a", b"x", expires=60))
-        self.refused(short.put("/missing/a", b"x"), 404, "NoSuchBucket")
+        self.assert_s3_error(short.put("/missing/a", b"x"), 404, "NoSuchBucket")
         for name, operation in (("other", "AssumeRole"), ("changes", "PutObject")):
             access_logs.await_line(directory, name, operation=operation, access_key="root", session=short.key)
         log = pathlib.Path(cluster.path("master.log"))
@@ -379,9 +379,9 @@ class OneMaster(SessionTest):
         clock.shift(910)
         short.skew = long.skew = 910  # The clients sign with the shifted time too.
         wait_for("the session expires", lambda: short.get(self.bucket).status != 200)
-        self.refused(short.get(self.bucket), 400, "ExpiredToken")
-        self.refused(short.get(self.bucket, expires=60), 400, "ExpiredToken")
-        self.refused(post_form(short, self.bucket, "form"), 400, "ExpiredToken")
+        self.assert_s3_error(short.get(self.bucket), 400, "ExpiredToken")
+        self.assert_s3_error(short.get(self.bucket, expires=60), 400, "ExpiredToken")
+        self.assert_s3_error(post_form(short, self.bucket, "form"), 400, "ExpiredToken")
         self.ok(long.get(self.bucket))
         access_logs.await_line(directory, "other", status=400, access_key="root", session=short.key)
 
@@ -427,7 +427,7 @@ class ParentTest(SessionTest):
         # It cannot outlast its parent, but works again if the parent's expiry is lifted.
         session = Session.of(app)
         self.run_key(first, "add", "app", "--update", "--expires", "10m")
-        capped = text(self.ok(ask(app)), "*/Credentials/Expiration")
+        capped = text(self.ok(assume_role(app)), "*/Credentials/Expiration")
         # A new session would last an hour, but is cut to the parent's 600 seconds.
         self.assertLess(capped, time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(time.time() + 700)))
         self.run_key(first, "add", "app", "--update", "--expires", "2s")
@@ -447,14 +447,14 @@ class SeveralMasters(ParentTest, MastersTest):
         cluster = self.new_masters(masters=2, etcds=1, volumes=1, volume_options=secret,
                                    master_options=["--credentials", file_with(CREDENTIALS), *secret])
         leader, follower = cluster.leader_and_follower(ROOT)
-        self.enter(leader, account=ROOT)
+        self.use_new_bucket(leader, account=ROOT)
         self.follow_parent([leader, follower], [self.bucket + "/a"])
 
         session = Session.of(self.s3, Policy=policy(statement("s3:PutObject", ARN + self.bucket[1:] + "/*"),
                                                     statement("s3:PutObject", ARN + "*/denied", "Deny")))
         session = session.but(port=endpoint_of(follower).port)
         self.expect(post_form(session, self.bucket, "form"), 204)
-        self.refused(post_form(session, self.bucket, "denied"), 403, "AccessDenied")
+        self.assert_s3_error(post_form(session, self.bucket, "denied"), 403, "AccessDenied")
         self.ok(put_in_signed_chunks(session, self.bucket + "/chunks", b"value"))
         self.ok(session.put(self.bucket + "/url", b"value", expires=60))
         leader.stop()
@@ -467,7 +467,7 @@ class SeveralShards(ParentTest, ShardsTest):
         options = ["--credentials", file_with(CREDENTIALS), *secret]
         store = self.new_store(Guarded, **with_endpoint(*options, volumes=1, volume_options=secret))
         store.join([*options, "--s3", str(free_port())])
-        self.enter(store.master, account=ROOT)
+        self.use_new_bucket(store.master, account=ROOT)
         # This picks one key from each shard.
         keys = {store.owner(key): key for key in (f"{self.bucket}/{number}" for number in range(30))}
         self.assertEqual(len(keys), 2)

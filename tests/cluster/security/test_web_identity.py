@@ -1,13 +1,13 @@
 """AssumeRoleWithWebIdentity: which tokens the master accepts, and what it says about the others.
 
-serve() starts a store that trusts the mock `issuer`, and key() runs `larder key` as root. token() returns a
+start_sso_store() starts a store that trusts the mock `issuer`, and key() runs `larder key` as root. token() returns a
 token for the subject "id-of-ann" with groups=["readwrite"], unless its arguments replace these claims.
 session() exchanges such a token for a temporary access key. With GRANTS, the groups "readonly" and
 "readwrite" get the built-in policies of those names.
 
-invalid() expects the error InvalidIdentityToken, with the given words, and unmatched() expects a refusal
+assert_invalid_token() expects the error InvalidIdentityToken, with the given words, and unmatched() expects a refusal
 because the token gets no policy. abilities() returns "r" if a session may read the test's object, followed by
-"w" if it may write. ended() checks that it may do neither.
+"w" if it may write. assert_ended() checks that it may do neither.
 """
 import time
 
@@ -26,37 +26,37 @@ def expiration(response):
 
 class Quick(WebIdentityTest):
     def test_a_token_gets_only_its_grants(self):
-        self.serve("--oidc-policies", "readonly", "--oidc-claim", "roles", "--oidc-audience", "jobs",
-                   "--oidc-subject", "job=writeonly")
+        self.start_sso_store("--oidc-policies", "readonly", "--oidc-claim", "roles", "--oidc-audience", "jobs",
+                             "--oidc-subject", "job=writeonly")
         self.assertEqual(self.abilities(self.session(sub="job", aud="jobs")), "w")
         # The claim "roles" names the policies, but the store allows only "readonly".
         session, writing = self.session(roles=["readonly", "readwrite"]), policy(statement("s3:Put*", "*"))
         self.assertEqual(self.ok(session.get(self.object)).body, b"value")
         self.assertEqual(self.abilities(session), "r")
         self.unmatched(self.token(roles=["readwrite"]))
-        self.invalid(self.token(roles=["readonly"], aud="another"))
-        self.invalid(self.token(ec_key("unpublished"), roles=["readonly"]))
+        self.assert_invalid_token(self.token(roles=["readonly"], aud="another"))
+        self.assert_invalid_token(self.token(ec_key("unpublished"), roles=["readonly"]))
         self.sts_refused(self.exchange(self.token(exp=1)), 400, "ExpiredTokenException", "expired")
         # A session's own policy can only narrow its grants.
         self.assertEqual(self.abilities(self.session(roles=["readonly"], policy=writing)), "")
         self.key("end-sessions")
-        self.ended(session)
+        self.assert_ended(session)
 
 
 class Tokens(WebIdentityTest):
     def test_all_algorithms(self):
         self.issuer.keys = [rsa_key(), *(ec_key(alg, alg) for alg in CURVES)]
-        self.serve(*GRANTS)
+        self.start_sso_store(*GRANTS)
         for alg in ALGORITHMS:
             key = ec_key(alg, alg) if alg in CURVES else rsa_key()
             with self.subTest(alg):
                 self.ok(self.exchange(self.token(key, header={"alg": alg})))
                 self.ok(self.exchange(self.token(key, header={"alg": alg, "kid": None, "typ": None})))
         # The algorithm must match the curve of the key.
-        self.invalid(self.token(ec_key("ES256", "ES256"), header={"alg": "ES384"}))
+        self.assert_invalid_token(self.token(ec_key("ES256", "ES256"), header={"alg": "ES384"}))
 
     def test_forgeries(self):
-        self.serve(*GRANTS)
+        self.start_sso_store(*GRANTS)
         claims = self.issuer.claims(groups=["readwrite"])
         for key in self.issuer.keys:
             good = self.token(key, groups=["readonly"])
@@ -70,19 +70,19 @@ class Tokens(WebIdentityTest):
                           (header, payload, zeros),
                           (header, encode(claims), signature), (other_header, payload, signature)):
                 with self.subTest(parts):
-                    self.invalid(".".join(parts), "signature")
-            self.invalid(f"{header}.{payload}.")
+                    self.assert_invalid_token(".".join(parts), "signature")
+            self.assert_invalid_token(f"{header}.{payload}.")
 
     def test_a_token_cannot_bring_its_own_key(self):
-        self.serve(*GRANTS)
+        self.start_sso_store(*GRANTS)
         own = ec_key("unpublished")
         other = self.new_issuer(keys=[own])
         # Each header includes the signing key, or points to it. "ec" is the ID of a key of the real issuer.
         for header in ({"jwk": own.jwk}, {"jku": other.url + "/jwks"}, {"x5u": other.url + "/jwks"},
                        {"kid": other.url + "/jwks"}, {"jwk": own.jwk, "kid": "ec"}):
             with self.subTest(header):
-                self.invalid(self.token(own, header=header), "signature")
-        self.invalid(other.token(groups=["readwrite"]))
+                self.assert_invalid_token(self.token(own, header=header), "signature")
+        self.assert_invalid_token(other.token(groups=["readwrite"]))
         self.assertEqual(other.requests, {})
 
     def test_unsuitable_keys_in_the_key_set(self):
@@ -93,13 +93,13 @@ class Tokens(WebIdentityTest):
         self.issuer.keys = [ec_key(), weak, {"kty": "oct", "kid": "oct", "k": b64url(secret)}, "text", {},
                             {**encrypting.jwk, "use": "enc"}, {**limited.jwk, "alg": "RS256"},
                             {**weak.jwk, "kid": "padded", "n": "AAAA" * 43 + weak.jwk["n"]}]
-        self.serve(*GRANTS)
+        self.start_sso_store(*GRANTS)
         self.ok(self.exchange(self.token()))
         self.ok(self.exchange(self.token(limited)))
         for token in (self.token(weak), self.token(encrypting), self.token(limited, header={"alg": "PS256"}),
                       mint({"alg": "HS256", "kid": "oct"}, self.issuer.claims(groups=["readwrite"]), secret),
                       self.token(limited, header={"kid": "oct"}), self.token(weak, header={"kid": "padded"})):
-            self.invalid(token)
+            self.assert_invalid_token(token)
 
     def token_of_size(self, size):
         """Returns a valid token of exactly that size. Base64 skips one length in four, so this pads the
@@ -114,7 +114,7 @@ class Tokens(WebIdentityTest):
         raise AssertionError(f"no token has {size} bytes")
 
     def test_parameters(self):
-        self.serve(*GRANTS)
+        self.start_sso_store(*GRANTS)
         token, everything = self.token(), policy(statement("s3:*", "*"))
 
         # The token must be present, and must not exceed its maximum size.
@@ -148,7 +148,7 @@ class Tokens(WebIdentityTest):
         self.expect(S3(self.s3.port).post("/", unsigned.encode(), FORM), 400, 403)
 
     def test_a_refusal_names_the_claims(self):
-        self.serve(*GRANTS)
+        self.start_sso_store(*GRANTS)
         for claims, words in (({"aud": "another", "department": "sales"}, ["another", "department"]),
                               ({"groups": ["staff", "<&>"]}, ["groups", "staff", "<&>", "id-of-ann"]),
                               ({"groups": None, "roles": ["readwrite"]}, ["roles"])):

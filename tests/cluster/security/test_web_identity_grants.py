@@ -1,12 +1,12 @@
 """What a session from an OpenID Connect token may do, and what ends it.
 
-serve() starts a store that trusts the mock `issuer`, and key() runs `larder key` as root. token() returns a
+start_sso_store() starts a store that trusts the mock `issuer`, and key() runs `larder key` as root. token() returns a
 token for the subject "id-of-ann" with groups=["readwrite"], unless its arguments replace these claims.
 session() exchanges such a token for a temporary access key. --oidc-policies lists the policies that a token's
 groups may name, and GRANTS lists "readonly" and "readwrite". --oidc-subject SUBJECT=POLICY gives a policy to
 one subject.
 
-abilities() returns "r" if a session may read the test's object, followed by "w" if it may write. ended()
+abilities() returns "r" if a session may read the test's object, followed by "w" if it may write. assert_ended()
 checks that it may do neither. unmatched() checks that a token is refused because it gets no policy.
 """
 import base64
@@ -21,7 +21,7 @@ from issuer import CLIENT_SECRET, assume
 from mc_admin import call
 from s3 import PART, S3, b64, text
 from s3_stores import ROOT
-from sessions import ask, forge, policy, put_in_signed_chunks, statement
+from sessions import assume_role, forge, policy, put_in_signed_chunks, statement
 from waiting import wait_for
 from web_identity import ARN, GRANTS, WebIdentityTest
 
@@ -40,17 +40,17 @@ class Grants(WebIdentityTest):
             self.assertIn(advice, refusal.stderr)
 
     def test_a_subject_with_a_missing_policy(self):
-        self.serve("--oidc-subject", "job=readwrite,job=limits")
+        self.start_sso_store("--oidc-subject", "job=readwrite,job=limits")
         self.sts_refused(self.exchange(self.token(sub="job")), 403, "AccessDenied", "'limits'")
         self.key("policy", "set", "limits", "-", data=policy(statement("s3:PutObject", "*", "Deny")))
         session = self.session(sub="job")
         self.assertEqual(self.abilities(session), "r")
         self.key("policy", "remove", "limits")
-        self.ended(session)
+        self.assert_ended(session)
 
     def test_too_many_policies(self):
         """The master must not drop some of them instead, because one may have a Deny."""
-        self.serve("--oidc-policies", "*", "--oidc-subject", "job=readwrite")
+        self.start_sso_store("--oidc-policies", "*", "--oidc-subject", "job=readwrite")
         # A session can have 32 policies. The subject's own policy counts too, and the names must fit into the
         # session token together with the session's own policy.
         names = [f"{number:02}".ljust(64, "x") for number in range(33)]
@@ -63,7 +63,7 @@ class Grants(WebIdentityTest):
                          "PackedPolicyTooLarge")
 
     def test_changed_policies_apply_at_once(self):
-        self.serve("--oidc-policies", "team,limits")
+        self.start_sso_store("--oidc-policies", "team,limits")
         self.key("policy", "set", "team", "-", data=EVERYTHING)
         self.key("policy", "set", "limits", "-", data=policy(statement("s3:GetObject", "*", "Deny")))
         session = self.session(groups=["team"])
@@ -72,11 +72,11 @@ class Grants(WebIdentityTest):
         self.key("policy", "set", "team", "-", data=READING)
         self.assertEqual(self.abilities(session), "r")
         self.key("policy", "remove", "team")
-        self.ended(session)
+        self.assert_ended(session)
         self.unmatched(self.token(groups=["team"]))
 
     def test_a_removal_does_not_bring_back_a_built_in_policy(self):
-        self.serve(*GRANTS)
+        self.start_sso_store(*GRANTS)
         # Read-only policies replace two built-in ones. "writeonly" can be removed, because no token can get
         # it. Removing "readwrite" would let existing sessions write.
         for name in "readwrite", "writeonly":
@@ -91,7 +91,7 @@ class Grants(WebIdentityTest):
             self.assertEqual(self.abilities(session), "r")
 
     def test_a_session_administers_nothing(self):
-        self.serve("--oidc-policies", "*", "--oidc-admin", "operators")
+        self.start_sso_store("--oidc-policies", "*", "--oidc-admin", "operators")
 
         # The value of --oidc-admin grants nothing through STS.
         self.unmatched(self.token(groups=["operators"]))
@@ -101,7 +101,7 @@ class Grants(WebIdentityTest):
         session = self.session(groups=["operators", "consoleAdmin"])
         self.assertEqual(self.abilities(session), "rw")
         for action in ("AssumeRole", "GetSessionToken"):
-            self.sts_refused(ask(session, Action=action), 403, "AccessDenied")
+            self.sts_refused(assume_role(session, Action=action), 403, "AccessDenied")
         for method, command, query in (("GET", "list-users", {}), ("GET", "info", {}),
                                        ("PUT", "add-service-account", {}),
                                        ("PUT", "add-canned-policy", {"name": "mine"})):
@@ -117,7 +117,7 @@ class Grants(WebIdentityTest):
         self.expect(fetch("GET", self.master.url + self.object, None, basic(":".join(session.account))), 403)
 
     def test_edited_session_tokens(self):
-        self.serve("--oidc-policies", "readonly,writeonly", "--oidc-subject", "id-of-bob=readwrite")
+        self.start_sso_store("--oidc-policies", "readonly,writeonly", "--oidc-subject", "id-of-bob=readwrite")
         session = self.session(groups=["readonly"], policy=READING)
         other = self.session(groups=["writeonly"])
 
@@ -138,11 +138,11 @@ class Grants(WebIdentityTest):
                     S3(session.port, session.account),
                     forge(session.port, "", content.decode()),
                     forge(session.port, self.secret.text, content.decode())):
-            self.ended(bad)
+            self.assert_ended(bad)
         self.assertEqual(self.abilities(session), "r")
 
     def test_end_sessions(self):
-        self.serve(*GRANTS)
+        self.start_sso_store(*GRANTS)
         session = self.session()
 
         # A session survives a restart, and only an administrator can end it.
@@ -154,15 +154,15 @@ class Grants(WebIdentityTest):
 
         # It stays ended after a restart, and later sessions and ordinary access keys are unaffected.
         self.key("end-sessions")
-        self.ended(session)
+        self.assert_ended(session)
         later = self.session()
         self.restart(*self.issuer.options(*GRANTS))
-        self.ended(session)
+        self.assert_ended(session)
         self.assertEqual(self.abilities(later), "rw")
         self.assertEqual(self.abilities(S3(self.s3.port, ("app", "the-secret-of-app"))), "rw")
 
     def test_a_new_cluster_secret_ends_sessions(self):
-        cluster = self.serve(*GRANTS)
+        cluster = self.start_sso_store(*GRANTS)
         session, old, new = self.session(), self.secret.path, Secret().path
         cluster.volumes[0].stop()
         for words in (cluster.volumes[0].argv, self.security):
@@ -170,11 +170,11 @@ class Grants(WebIdentityTest):
         cluster.master.stop()
         cluster.volumes[0].start()
         self.restart("--previous-secret", old, *self.issuer.options(*GRANTS))
-        self.ended(session)
+        self.assert_ended(session)
         self.assertEqual(self.abilities(self.session()), "rw")
 
     def test_the_user_name_in_policies(self):
-        self.serve("--oidc-policies", "home")
+        self.start_sso_store("--oidc-policies", "home")
         self.key("policy", "set", "home", "-",
                  data=policy(statement("s3:*", ARN + self.bucket[1:] + "/${aws:username}/*")))
         # Each row has a subject and its ${aws:username}, which is the folder in which it may write. The
@@ -188,7 +188,7 @@ class Grants(WebIdentityTest):
                     self.expect(session.put(f"{self.bucket}/{folder}/a", b"value"), 200 if is_own else 403)
 
     def test_a_subject_is_no_access_key(self):
-        self.serve(*GRANTS)
+        self.start_sso_store(*GRANTS)
         rules = policy(statement("s3:PutObject", ARN + self.bucket[1:] + "/*", Principal={"AWS": "root"}),
                        statement("s3:GetObject", ARN + self.bucket[1:] + "/*", "Deny",
                                  Principal={"AWS": "oidc:ann"}))
@@ -198,33 +198,33 @@ class Grants(WebIdentityTest):
         self.assertEqual(self.abilities(self.session(sub="ann", preferred_username="ann")), "w")
 
     def test_presigned_urls_and_multipart_uploads(self):
-        self.serve(*GRANTS)
+        self.start_sso_store(*GRANTS)
         session, reader, path = self.session(), self.session(groups=["readonly"]), self.bucket + "/new"
 
         # Presigned URLs and signed chunks work within the session's permissions.
         self.ok(session.put(path, b"presigned", expires=600))
         self.assertEqual(self.ok(reader.get(path, expires=600)).body, b"presigned")
-        self.refused(reader.put(path, b"other", expires=600), 403, "AccessDenied")
+        self.assert_s3_error(reader.put(path, b"other", expires=600), 403, "AccessDenied")
         self.ok(put_in_signed_chunks(session, path, b"chunks"))
-        self.has(path, b"chunks")
+        self.assert_object(path, b"chunks")
 
         # A renewed session can finish an upload, but a reader cannot add a part.
         upload = text(self.ok(session.post(path, uploads="")), "UploadId")
         self.ok(session.put(path, PART, uploadId=upload, partNumber=1))
-        self.refused(reader.put(path, b"end", uploadId=upload, partNumber=2), 403, "AccessDenied")
+        self.assert_s3_error(reader.put(path, b"end", uploadId=upload, partNumber=2), 403, "AccessDenied")
         renewed = self.session()
         self.ok(renewed.put(path, b"end", uploadId=upload, partNumber=2))
         self.ok(renewed.complete(path, upload, [PART, b"end"]))
-        self.has(path, PART + b"end")
+        self.assert_object(path, PART + b"end")
 
     def test_expiry_and_logs(self):
-        cluster = self.serve(*GRANTS, start=False)
+        cluster = self.start_sso_store(*GRANTS, start=False)
         clock, directory = Clock(cluster.path("clock")), cluster.path("access-log")
         cluster.master.argv += ["--access-log", "all", "--access-log-dir", directory]
-        clock.govern(cluster.master, *cluster.volumes)
+        clock.apply_to(cluster.master, *cluster.volumes)
         cluster.volumes[0].start()
         cluster.start_master()
-        self.furnish(cluster.master)
+        self.store_sample_object(cluster.master)
 
         # The access log names the person, and escapes special characters.
         for claims, name in (({}, "oidc:id-of-ann"), ({"preferred_username": "ann"}, "oidc:id-of-ann/ann"),
@@ -244,7 +244,7 @@ class Grants(WebIdentityTest):
         clock.shift(910)
         short.skew = session.skew = 910  # The clients sign with the shifted time too.
         wait_for("the session expires", lambda: short.get(self.object).status != 200)
-        self.refused(short.get(self.object), 400, "ExpiredToken")
+        self.assert_s3_error(short.get(self.object), 400, "ExpiredToken")
         self.ok(session.get(self.object))
 
         # No secret appears in the status or in a log.

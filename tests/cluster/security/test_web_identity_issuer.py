@@ -1,6 +1,6 @@
 """How the master reads the issuer's documents, follows its keys, and bears its outages.
 
-serve() starts a store that trusts the mock `issuer`, and key() runs `larder key` as root. token() returns a
+start_sso_store() starts a store that trusts the mock `issuer`, and key() runs `larder key` as root. token() returns a
 token for the subject "id-of-ann" with groups=["readwrite"], unless its arguments replace these claims.
 session() exchanges such a token for a temporary access key. With GRANTS, the groups "readonly" and
 "readwrite" get the built-in policies of those names. exchange() returns the raw response to a token, and
@@ -41,14 +41,14 @@ class IssuerTest(WebIdentityTest):
 class Discovery(IssuerTest):
     def test_an_untrusted_certificate(self):
         # The master first trusts an unrelated CA, and then only the system's CAs.
-        self.serve(*GRANTS, "--oidc-ca", Authority().cert)
+        self.start_sso_store(*GRANTS, "--oidc-ca", Authority().cert)
         self.assert_unavailable("certificate")
         self.restart("--oidc-issuer", self.issuer.url, "--oidc-audience", "larder", *GRANTS)
         self.assert_unavailable("certificate")
         self.assertEqual(self.issuer.requests, {})
 
     def test_the_systems_cas_are_trusted_by_default(self):
-        self.serve(*GRANTS)
+        self.start_sso_store(*GRANTS)
         self.master.stop()
         self.master = self.cluster.master = self.cluster.new_master(
             ["--s3", str(self.s3.port), *self.security, "--oidc-issuer", self.issuer.url,
@@ -58,7 +58,7 @@ class Discovery(IssuerTest):
         self.await_accepted(self.token())
 
     def test_unacceptable_documents(self):
-        self.serve(*GRANTS)
+        self.start_sso_store(*GRANTS)
         self.ok(self.exchange(self.token()))
 
         other = self.new_issuer()
@@ -88,9 +88,9 @@ class Discovery(IssuerTest):
         # --oidc-issuer may also be the URL of the discovery document, and the issuer's path may end in a
         # slash.
         self.issuer = self.new_issuer(path="/realms/main")
-        self.serve(*GRANTS, "--oidc-issuer", self.issuer.url + DISCOVERY)
+        self.start_sso_store(*GRANTS, "--oidc-issuer", self.issuer.url + DISCOVERY)
         self.ok(self.exchange(self.token()))
-        self.invalid(self.token(iss=self.issuer.url.replace("main", "other")), "issuer")
+        self.assert_invalid_token(self.token(iss=self.issuer.url.replace("main", "other")), "issuer")
         self.issuer = self.new_issuer(path="/application/o/larder/")
         for url in (self.issuer.url, self.issuer.url[:-1] + DISCOVERY):
             self.restart(*self.issuer.options(*GRANTS, "--oidc-issuer", url))
@@ -100,7 +100,7 @@ class Discovery(IssuerTest):
 class Rotation(IssuerTest):
     def test_a_new_key_is_found_during_a_flood(self):
         began = time.monotonic()
-        self.serve(*GRANTS)
+        self.start_sso_store(*GRANTS)
         old, session = self.token(), self.session()
         for _ in range(20):
             self.ok(self.exchange(old))
@@ -111,7 +111,7 @@ class Rotation(IssuerTest):
         new = self.token()
         with ThreadPoolExecutor(len(flood)) as pool:
             def is_accepted():
-                list(pool.map(self.invalid, flood))
+                list(pool.map(self.assert_invalid_token, flood))
                 return self.exchange(new).status == 200
             wait_for("the master accepts the new key", is_accepted, every=0.25)
             for _ in range(3):
@@ -122,14 +122,14 @@ class Rotation(IssuerTest):
             self.assertLessEqual(self.issuer.requests[path], 1 + (time.monotonic() - began) / FETCH_INTERVAL)
 
         # The old key is no longer accepted, but its session continues.
-        self.invalid(old, "signature")
+        self.assert_invalid_token(old, "signature")
         self.assertEqual(self.abilities(session), "rw")
 
 
 class Outages(IssuerTest):
     def test_an_issuer_that_is_down_at_the_start(self):
         self.issuer.down = True
-        self.serve(*GRANTS)
+        self.start_sso_store(*GRANTS)
         self.assert_unavailable("503")
         wait_for("larder status reports the issuer", self.is_reported, every=0.25)
         self.issuer.down = False
@@ -137,7 +137,7 @@ class Outages(IssuerTest):
         self.ok(self.exchange(self.token()))
 
     def test_a_hanging_issuer(self):
-        self.serve(*GRANTS)
+        self.start_sso_store(*GRANTS)
         # The master already has the key of `cached`, but must fetch the key of `unknown`.
         session, cached, unknown = self.session(), self.token(), self.token(ec_key("next"))
 
@@ -168,7 +168,7 @@ class Outages(IssuerTest):
     @has_speed_limit
     def test_the_master_stops_while_the_issuer_hangs(self):
         self.issuer.hang()
-        self.serve(*GRANTS)
+        self.start_sso_store(*GRANTS)
         wait_for("the master waits for the issuer", lambda: self.issuer.requests)
         body = b"Action=AssumeRoleWithWebIdentity&WebIdentityToken=" + self.token().encode()
         for _ in range(3):  # These clients leave before they have a response.

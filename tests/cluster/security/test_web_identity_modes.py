@@ -3,7 +3,7 @@
 session() exchanges a token of the mock issuer for a temporary access key, and but(port=...) sends its
 requests to another master. A token gets the policies that its groups name, by default "readwrite". key() runs
 `larder key` as root at `self.master`. abilities() returns "r" if a session may read the test's object,
-followed by "w" if it may write. ended() checks that it may do neither.
+followed by "w" if it may write. assert_ended() checks that it may do neither.
 """
 import json
 import pathlib
@@ -13,7 +13,7 @@ from issuer import exchange
 from masters import MastersTest
 from s3 import PART, S3, endpoint_of, text, with_endpoint
 from s3_stores import ROOT, Guarded, S3Masters
-from sessions import ask, policy, put_in_signed_chunks, statement
+from sessions import assume_role, policy, put_in_signed_chunks, statement
 from shards import ShardsTest
 from waiting import wait_for
 from web_identity import GRANTS, ConsoleClient, WebIdentityTest
@@ -56,7 +56,7 @@ class SeveralTest(WebIdentityTest):
             upload = text(self.ok(session.post(key, uploads="")), "UploadId")
             self.ok(session.put(key, b"part", uploadId=upload, partNumber=1))
             self.ok(session.complete(key, upload, [b"part"]))
-            self.has(key, b"part")
+            self.assert_object(key, b"part")
 
         # A changed policy, and `end-sessions` at any master, take effect everywhere.
         self.key("policy", "set", "team", "-", data=READING)
@@ -80,7 +80,7 @@ class SeveralMasters(SeveralTest, MastersTest):
         cluster = self.new_masters(masters=2, **self.options("--oidc-policies", "team"))
         follower = cluster.only_follower()
         leader, = set(cluster.masters) - {follower}
-        self.furnish(leader)
+        self.store_sample_object(leader)
         session = self.check_everywhere([leader, follower], [self.object])[0]
         leader.stop()
         wait_for("the new leader accepts writes",
@@ -95,7 +95,7 @@ class SeveralShards(SeveralTest, ShardsTest):
         shared = options.pop("master_options")
         store = self.new_store(Guarded, **with_endpoint(*shared, **options))
         store.join([*shared, "--s3", str(free_port())])
-        self.furnish(store.master)
+        self.store_sample_object(store.master)
         # This picks one key from each shard.
         keys = {store.owner(key): key for key in (f"{self.bucket}/{number}" for number in range(30))}
         self.assertEqual(len(keys), 2)
@@ -111,7 +111,7 @@ class EarlierRelease(WebIdentityTest):
 
     def test_it_refuses_sessions_and_preserves_the_access_keys(self):
         earlier = build_release(EARLIER)
-        self.serve(*GRANTS)
+        self.start_sso_store(*GRANTS)
         session = self.session()
         self.key("policy", "set", "team", "-", data=READING)
         self.key("add", "ann", "--policy", "team", "--import-secret", "-", data="the-secret-of-ann")
@@ -121,7 +121,7 @@ class EarlierRelease(WebIdentityTest):
 
         # The earlier release refuses the session, and its edits keep what it does not know.
         self.run_release(earlier)
-        self.ended(session)
+        self.assert_ended(session)
         self.assertEqual(self.abilities(ann), "r")
         self.assertEqual(self.key("list", "--json", programs=earlier), listed)
         self.key("add", "later", programs=earlier)
@@ -135,9 +135,9 @@ class EarlierRelease(WebIdentityTest):
     def observe(self):
         """Returns the results of various STS requests, and the listings of access keys and policies."""
         anonymous = S3(self.s3.port)
-        responses = [exchange(self.s3.port, self.token()), ask(anonymous), anonymous.post("/", b"other"),
-                     ask(self.s3, Action="AssumeRoleWithWebIdentity"), ask(self.s3, RoleArn="x" * 16384),
-                     ask(self.s3, WebIdentityToken="x"), ask(self.s3)]
+        responses = [exchange(self.s3.port, self.token()), assume_role(anonymous), anonymous.post("/", b"other"),
+                     assume_role(self.s3, Action="AssumeRoleWithWebIdentity"), assume_role(self.s3, RoleArn="x" * 16384),
+                     assume_role(self.s3, WebIdentityToken="x"), assume_role(self.s3)]
         return ([(response.status, text(response, "Error/Code") or text(response, "Code"))
                  for response in responses],
                 self.key("list", "--json"), self.key("policy", "list", "--json"))
@@ -150,7 +150,7 @@ class EarlierRelease(WebIdentityTest):
         earlier = build_release(EARLIER)
         self.cluster = self.new_cluster(**with_endpoint(*self.security, volumes=1,
                                                         volume_options=self.secret.options))
-        self.furnish(self.cluster.master)
+        self.store_sample_object(self.cluster.master)
         observed = self.observe()
         self.assertFalse(self.has_libjose())
         self.expect(ConsoleClient(self.master, self.secret, None).request("GET", "/admin/oidc"), 404)

@@ -12,7 +12,7 @@ from command_runner import run_command
 from harness import BIN, fetch
 from issuer import CLIENT_SECRET
 from s3_stores import ROOT
-from sessions import ask
+from sessions import assume_role
 from timing import no_stalls
 from web_identity import GRANTS, ConsoleClient, WebIdentityTest, failed_check
 
@@ -20,7 +20,7 @@ from web_identity import GRANTS, ConsoleClient, WebIdentityTest, failed_check
 @no_stalls  # No option changes how long the master waits for the issuer.
 class SignIn(WebIdentityTest):
     def start(self, *options):
-        self.serve(*GRANTS, *options)
+        self.start_sso_store(*GRANTS, *options)
         self.session()  # This waits for the store's sign-in secret.
         self.console = ConsoleClient(self.master, self.secret, self.issuer)
 
@@ -79,7 +79,7 @@ class SignIn(WebIdentityTest):
         self.assertEqual(self.abilities(admin.but(port=self.s3.port)), "rw")
         request = {"action": "add", "access_key": "mine", "permissions": "read"}
         self.expect(admin.post("/admin/accounts", json.dumps(request).encode()), 403)
-        self.sts_refused(ask(admin.but(port=self.s3.port)), 403, "AccessDenied")
+        self.sts_refused(assume_role(admin.but(port=self.s3.port)), 403, "AccessDenied")
 
         # That permission ends when the option no longer names the group.
         for options in (("--oidc-admin", "others"), ()):

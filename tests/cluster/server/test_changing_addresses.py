@@ -1,7 +1,7 @@
 """A machine of `larder server` uses the address that the store knows, or says what has changed.
 
 Each machine has its own network namespace, and the addresses are 10.9.0.1, 10.9.0.2 and so on. Its first disk
-is "a", whose volume server has port 3001. found() starts a store, and move() changes a machine's address.
+is "a", whose volume server has port 3001. found_store() starts a store, and move() changes a machine's address.
 seats() returns the hosts that run etcd. The banner is what `larder server` prints after each start, so
 await_banner(2) waits for an automatic restart.
 """
@@ -119,7 +119,7 @@ class Cluster(AddressTest):
 class SoleMaster(AddressTest):
     def test_does_not_leave_the_network_of_the_others(self):
         first, second = self.new_hosts(2)
-        self.found(first)
+        self.found_store(first)
         self.join(second, first)
         stored = self.fill(first, objects(3))
         self.add_other_network(first)
@@ -163,14 +163,14 @@ class SoleMaster(AddressTest):
 
     def test_one_machine_returns_to_its_address(self):
         [store] = self.new_hosts(1)
-        self.found(store)
+        self.found_store(store)
         stored = self.fill(store, objects(3))
         self.add_other_network(store)
 
         # The machine starts without its address, and takes it again as soon as it appears.
         store.stop()
         self.remove_address(store)
-        self.assertIn(f"no longer has the address 10.9.0.1, so it uses {OTHER_ADDRESS}", self.found(store))
+        self.assertIn(f"no longer has the address 10.9.0.1, so it uses {OTHER_ADDRESS}", self.found_store(store))
         self.add_address(store)
         store.await_banner(2)
         self.await_volumes(store, "10.9.0.1:3001")
@@ -181,7 +181,7 @@ class SoleMaster(AddressTest):
         for machine in machines:
             self.add_other_network(machine)
         # The first machine advertises the address of its default route, which the second machine has too.
-        self.found(first)
+        self.found_store(first)
         self.copy_token(first, second)
         second.launch("--token", "token", "a")
         second.await_output("This machine has that address too")

@@ -16,7 +16,7 @@ from command_runner import run_larder
 from console_user import User
 from harness import BIN, build_release, curl, fetch
 from s3 import b64
-from sessions import ask
+from sessions import assume_role
 from supervised import LARDER, Endpoint, ServerTest
 from waiting import wait_for
 
@@ -143,7 +143,7 @@ class SecretsWithSpaces(ServerTest):
 
             s3 = Endpoint(store.settings["s3"], ("app", secret))
             self.expect(s3.get("/photos/a", expires=60), 200 if works else 403)
-            self.expect(ask(s3), 200 if works else 403)  # This sends AssumeRole.
+            self.expect(assume_role(s3), 200 if works else 403)  # This sends AssumeRole.
 
     def test_the_banner_explains_the_stored_form(self):
         self.store.start("a", env=root_variables(("root", "one-word")))

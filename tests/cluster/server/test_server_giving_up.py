@@ -3,7 +3,7 @@
 --forget gives a disk up for good, and so does --replace with a new directory. Arguments such as "a" and "b"
 are the directories of disks, and `store / "a"` is such a directory's path. holds() returns those of the keys
 of which a disk has a replica. A disk's "record" is its members.json, which lists the disks of the store.
-found() creates a store on a machine's disk "a", and join() adds another machine with a disk "a".
+found_store() creates a store on a machine's disk "a", and join() adds another machine with a disk "a".
 """
 import os
 import shutil
@@ -138,7 +138,7 @@ class OneMachine(GivingUpTest):
 class SeveralMachines(GivingUpTest, FailoverTest):
     def test_a_machine_without_a_master(self):
         first, second = self.new_hosts(2)
-        self.found(first, "--replicas", "1")
+        self.found_store(first, "--replicas", "1")
         self.copy_token(first, second)
         second.start("--token", "token", "a", "b")
         stored = self.fill(first, objects(60))
@@ -199,7 +199,7 @@ class SeveralMachines(GivingUpTest, FailoverTest):
 
     def test_a_rebuild_saves_the_objects_of_a_forgotten_volume_that_runs(self):
         first, second = self.new_hosts(2)
-        self.found(first, "--replicas", "1")
+        self.found_store(first, "--replicas", "1")
         self.join(second, first)
         stored = self.fill(first, objects(30))
         self.assertTrue(second.holds("a", stored))

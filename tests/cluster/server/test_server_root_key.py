@@ -232,7 +232,7 @@ class MachinesTest(AccountChecks, FailoverTest):
         first, second, third = machines = self.new_hosts(3)
         for number, machine in enumerate(machines):
             machine.env = root_variables(OWNER, f"shared bucket{number}", "MINIO")
-        self.found(first)
+        self.found_store(first)
         for machine in second, third:
             self.assertNotIn("ignored", self.join(machine, first))
         self.await_cluster(*machines)

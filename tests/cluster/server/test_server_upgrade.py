@@ -13,7 +13,7 @@ import threading
 
 from access import basic
 from access_logs import await_line, lines
-from client_keys import keyed
+from client_keys import sse_c_headers
 from coding import content, labels_of
 from command_runner import ANY
 from failover import FailoverTest, roster
@@ -299,14 +299,14 @@ class EncryptingMachines(ThreeMachines):
     def populate(self, machine):
         super().populate(machine)
         s3 = Endpoint(machine.settings["s3"], ROOT)
-        # keyed() returns the headers with a client's encryption key (SSE-C).
-        wait_for("the upload works", lambda: s3.put("/photos/secret", b"text", keyed()).status == 200,
+        # sse_c_headers() returns the headers with a client's encryption key (SSE-C).
+        wait_for("the upload works", lambda: s3.put("/photos/secret", b"text", sse_c_headers()).status == 200,
                  every=0.1, ignoring=OSError)
 
     def assert_populated(self, machine):
         super().assert_populated(machine)
         s3 = Endpoint(machine.settings["s3"], ROOT)
-        self.assertEqual(self.patiently(lambda: s3.get("/photos/secret", keyed()), 200).body, b"text")
+        self.assertEqual(self.patiently(lambda: s3.get("/photos/secret", sse_c_headers()), 200).body, b"text")
 
 
 class OffsiteReleaseMachines(EncryptingMachines):

@@ -26,7 +26,7 @@ class RemovedShard(S3Test, ShardsTest):
         secret = Secret().options
         self.options = credentials(self) + secret
         store = self.new_store(Guarded, **with_endpoint(*self.options, volumes=1, volume_options=secret))
-        self.enter(store.master, account=ROOT)
+        self.use_new_bucket(store.master, account=ROOT)
         self.key = self.bucket + "/k"
         self.ok(self.s3.put(self.key, b"v"))
 

@@ -7,7 +7,7 @@ key order, and the files stay where they are. The store's own keys are spread ov
 
 sharded(N) starts N shards, of which only the first has an S3 endpoint, and sets `s3` and `bucket`. keys_at(2,
 [1, 2]) yields keys that shard 2 owns if the shards are 1 and 2. use_all() sends the common S3 requests for a
-key of each shard, and deletes the bucket. has() asserts an object's content.
+key of each shard, and deletes the bucket. assert_object() asserts an object's content.
 """
 import itertools
 import os
@@ -28,7 +28,7 @@ from waiting import wait_for
 class AtRest(ShardedS3Test):
     def upload_recorded_by(self, shard, shards, key):
         """Begins multipart uploads until the given shard has the record of one, and returns its ID."""
-        uploads = map(self.upload, itertools.repeat(key))
+        uploads = map(self.begin_multipart, itertools.repeat(key))
         return next(upload for upload in uploads if owner(f"/admin/s3/u{key}\1{upload}", shards) == shard)
 
     def test_one_endpoint_for_all(self):
@@ -48,7 +48,7 @@ class AtRest(ShardedS3Test):
             *options, "--s3-domain", "s3.example", volumes=1, volume_options=options[:2]))  # only --secret
         second = store.join(options)
 
-        self.enter(store.master, account=ROOT)
+        self.use_new_bucket(store.master, account=ROOT)
         self.use_all([1, 2])
         self.ok(self.s3.put(self.bucket))
 
@@ -60,18 +60,18 @@ class AtRest(ShardedS3Test):
         # Neither forwarding nor the routes that shards use among themselves let a client exceed its
         # permissions. The forged forward carries the root key only in the prefixed header.
         self.s3 = endpoint_of(store.master, account=READER)
-        self.refused(self.s3.delete(key), 403, "AccessDenied")
+        self.assert_s3_error(self.s3.delete(key), 403, "AccessDenied")
         self.expect(store.at(second, "DELETE", "/admin/stored" + key, headers=basic(READER)), 403)
         self.expect(store.at(second, "DELETE", "/admin/forwarded" + key, headers={
             "Larder-Hops": "1", "Larder-Bucket": "/", "S3-Authorization": basic(ROOT)["Authorization"]}), 401)
         self.expect(fetch("GET", store.url + key + "?relay"), 401)
-        self.has(key, b"v")
+        self.assert_object(key, b"v")
 
     def test_a_shard_that_is_down(self):
         store, names = self.sharded(3), [1, 2, 3]
-        # The third shard must have the bucket's marker. Each call of enter() creates another bucket.
+        # The third shard must have the bucket's marker. Each call of use_new_bucket() creates another bucket.
         while owner("/admin/s3/b" + self.bucket, names) != 3:
-            self.enter(store.master)
+            self.use_new_bucket(store.master)
         keys = [next(self.keys_at(name, names)) for name in names]
         for key in keys:
             self.ok(self.s3.put(key, b"v"))
@@ -86,11 +86,11 @@ class AtRest(ShardedS3Test):
         store.master.stop()
         store.start_master()  # At its start, it searches for parts without an upload.
         for method in "GET", "PUT", "DELETE":
-            self.refused(self.s3.request(method, keys[2], b""), 503, "ServiceUnavailable")
-        self.refused(self.s3.get(keys[0], uploadId=upload), 503, "ServiceUnavailable")
+            self.assert_s3_error(self.s3.request(method, keys[2], b""), 503, "ServiceUnavailable")
+        self.assert_s3_error(self.s3.get(keys[0], uploadId=upload), 503, "ServiceUnavailable")
         for key in keys[:2]:
             self.ok(self.s3.put(key, b"new"))
-            self.has(key, b"new")
+            self.assert_object(key, b"new")
 
         # No part was removed meanwhile.
         wait_for("it has run for a while", lambda: store.admin("/admin/status")["uptime"] >= 1)
@@ -119,7 +119,7 @@ class AtRest(ShardedS3Test):
         second.start()
         wait_for("it answers", lambda: self.s3.get(self.bucket, uploads="").status == 200)
         # A 404 would tell the client that its upload had expired.
-        self.refused(self.s3.get(key, uploadId=upload), 503, "ServiceUnavailable")
+        self.assert_s3_error(self.s3.get(key, uploadId=upload), 503, "ServiceUnavailable")
 
     def test_a_bucket_is_found_without_its_volumes(self):
         """The bucket has no marker, and a rebuilt index has no metadata."""
@@ -137,7 +137,7 @@ class AtRest(ShardedS3Test):
         store = self.sharded(3, "--abandon-after", "2s")
         for number in range(9):
             key = "%s/%d" % (self.bucket, number)
-            self.s3.put(key, b"part", uploadId=self.upload(key), partNumber=1)
+            self.s3.put(key, b"part", uploadId=self.begin_multipart(key), partNumber=1)
         self.wait_no_uploads(store)
 
     def test_a_read_makes_the_keys_shard_repair_a_missing_replica(self):
@@ -147,7 +147,7 @@ class AtRest(ShardedS3Test):
         os.remove(files_of(store, key)[0])
 
         def read_and_count_replicas():
-            self.has(key, b"v")
+            self.assert_object(key, b"v")
             return len(files_of(store, key))
 
         wait_for("the replica is back", lambda: read_and_count_replicas() == 2)
@@ -180,7 +180,7 @@ class AtRest(ShardedS3Test):
         follower.argv += ["--s3", str(free_port())]
         follower.start()
         wait_for("it serves", lambda: endpoint_of(follower).put("/ready").status == 200)
-        self.enter(follower)
+        self.use_new_bucket(follower)
         self.use_all([1, 2])
 
 
@@ -188,7 +188,7 @@ class Moving(ShardedS3Test):
     def test_an_upload_spans_a_join_and_a_removal(self):
         store = self.sharded(1)
         key, parts = self.bucket + "/large", [PART, PART[::-1], PART + b"3", b"end"]
-        upload = self.upload(key, parts[:1], FIELDS)
+        upload = self.begin_multipart(key, parts[:1], FIELDS)
 
         # The shards change before each further part.
         changes = [lambda: store.join([]), lambda: store.join([]), lambda: store.remove(store.master)]
@@ -200,18 +200,18 @@ class Moving(ShardedS3Test):
         self.assertEqual(text(self.s3.get(self.bucket, uploads=""), "Upload/UploadId"), upload)
         for _ in range(2):  # A repeated completion succeeds too.
             self.ok(self.s3.complete(key, upload, parts))
-        self.has(key, b"".join(parts), FIELDS)
+        self.assert_object(key, b"".join(parts), FIELDS)
         self.wait_no_uploads(store)
 
     def test_a_completion_succeeds_if_its_key_moves_before_the_body_arrives(self):
         store = self.sharded(1)
         key, body = next(self.keys_at(2, [1, 2])), parts_document([(1, b"v")])
-        upload = self.upload(key, [b"v"])
+        upload = self.begin_multipart(key, [b"v"])
         with self.s3.begin("POST", key, body, {"Expect": "100-continue"}, uploadId=upload) as connection:
             self.expect(connection.answer(), 100)
             store.join([])
             self.ok(connection.send(body).answer())
-        self.has(key, b"v")
+        self.assert_object(key, b"v")
 
     def test_an_upload_that_hangs_gives_way(self):
         """An S3 upload holds up the move of its key, until it has sent nothing for 5 seconds. It then gets
@@ -234,8 +234,8 @@ class Moving(ShardedS3Test):
             second.wait_ready()
             store.wait_settled(20)
             self.ok(self.s3.put(key, b"again"))
-            self.refused(connection.send(bytes(body)).answer(), 503, "ServiceUnavailable")
-        self.has(key, b"again")
+            self.assert_s3_error(connection.send(bytes(body)).answer(), 503, "ServiceUnavailable")
+        self.assert_object(key, b"again")
 
     def test_clients_see_no_errors(self):
         store = self.sharded(1)
@@ -251,7 +251,7 @@ class Moving(ShardedS3Test):
                 else:
                     self.ok(self.s3.put(key, value))
                 self.ok(self.s3.copy(key, key + "c"))
-                self.has(key + "c", value)
+                self.assert_object(key + "c", value)
                 self.expect(self.s3.delete(key + "c"), 204)
 
         with ThreadPoolExecutor(4) as pool:

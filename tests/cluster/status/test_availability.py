@@ -84,8 +84,8 @@ class OneMaster(MastersTest):
                            "will be repeated: a port is blocked.\n")
         self.await_metrics(wanted=1, ready=0)
         with Console(self.cluster, "--secret", self.secret.path) as console:
-            console.shows(f"The store stops if {first} fails.")
-            console.shows(f"{second} cannot run etcd")
+            console.wait_for_text(f"The store stops if {first} fails.")
+            console.wait_for_text(f"{second} cannot run etcd")
 
         # The cluster is forming, is dissolving, or lacks a machine, whose volume is down.
         self.store_roster({}, {}, {}, failover=True, mode="forming", seats=IDS)

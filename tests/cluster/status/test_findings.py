@@ -75,7 +75,7 @@ class VerifyTest(ClusterTest):
         self.assertNotIn("is copying", status.output)
         self.assertEqual(replicas.metric(cluster.master, "larder_keys_below"), 2)
         with Console(cluster) as console:
-            console.shows("2 of 5 objects have fewer than 3 available replicas")
+            console.wait_for_text("2 of 5 objects have fewer than 3 available replicas")
 
         # The findings survive a crash of the master.
         cluster.master.kill()
@@ -85,11 +85,11 @@ class VerifyTest(ClusterTest):
         # A replica that is known to be corrupt is read even without --deep.
         again = verify_at_once(cluster, exit_status=1)
         self.assertEqual(sorted(again.stdout.splitlines()[:2]), sorted(first.stdout.splitlines()[:2]))
-        self.assertEqual(len(replicas.short(cluster, self.objects)), 2)
+        self.assertEqual(len(replicas.under_replicated(cluster, self.objects)), 2)
 
         # Only the repair removes them.
         cluster.run_larder("repair", "--wait")
-        replicas.confirm(cluster, self.objects)
+        replicas.assert_healthy(cluster, self.objects)
 
     def test_findings_go_away_when_they_are_no_longer_true(self):
         cluster = self.cluster
@@ -114,13 +114,13 @@ class VerifyTest(ClusterTest):
         # A repair ends the last finding.
         with racing():  # The command must wait for the repair itself.
             verify_at_once(cluster, "--repair")
-        replicas.confirm(cluster, self.objects)
+        replicas.assert_healthy(cluster, self.objects)
 
     def test_deep_repair_replaces_a_flipped_bit(self):
         flip_first_bit(self.replica(0))
         with racing():  # The command must wait for the repair itself.
             verify_at_once(self.cluster, "--deep", "--repair")
-        replicas.confirm(self.cluster, self.objects)
+        replicas.assert_healthy(self.cluster, self.objects)
 
     def test_a_report_about_other_replicas_is_ignored(self):
         cluster, key = self.cluster, "/object/0"
@@ -151,7 +151,7 @@ class VerifyTest(ClusterTest):
                             ctimes_before)
         self.assertNotIn("corrupt", cluster.record("/object/0"))
         verify_at_once(cluster)
-        replicas.confirm(cluster, self.objects)
+        replicas.assert_healthy(cluster, self.objects)
 
     def test_a_lost_object_is_reported_promptly_and_remembered(self):
         """The replica that is left looks intact until the master tries to copy it."""
@@ -177,7 +177,7 @@ class VerifyTest(ClusterTest):
         flip_first_bit(last)
         wait_for("the replica is good again, and is copied",
                  lambda: cluster.run_larder("repair", "--wait", exit_status=ANY).exit_status == 0)
-        replicas.confirm(cluster, self.objects)
+        replicas.assert_healthy(cluster, self.objects)
 
 
 class WithShardsTest(ShardsTest):
@@ -191,7 +191,7 @@ class WithShardsTest(ShardsTest):
         finished = cluster.run_larder("status", exit_status=1)
         self.assertIn("2 of 20 objects have fewer than 3 available replicas", finished.stdout)
         cluster.run_larder("repair", "--wait")
-        replicas.confirm(cluster, objects)
+        replicas.assert_healthy(cluster, objects)
 
 
 class WithMastersTest(MastersTest):

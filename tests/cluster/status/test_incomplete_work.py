@@ -1,6 +1,6 @@
 """A command that could not do all of its work says so, names the cause, and does not hang.
 
-files() returns the paths of a key's replicas, and places_with() the disks that have one. damage() overwrites
+files() returns the paths of a key's replicas, and places_with() the disks that have one. corrupt_start() overwrites
 the first bytes of a file.
 """
 import os
@@ -10,7 +10,7 @@ from access import file_with
 from command_runner import ANY
 from corruption import files
 from harness import ClusterTest
-from s3 import S3Test, damage, files_of, text
+from s3 import S3Test, corrupt_start, files_of, text
 from timing import real_timeouts
 from waiting import wait_for
 
@@ -19,7 +19,7 @@ NO_REPLICA = "no intact replica"
 
 class CopyTest(S3Test):
     def test_same_bytes_with_other_headers(self):
-        cluster = self.store(volumes=1)
+        cluster = self.start_s3_store(volumes=1)
         key = self.bucket + "/source"
         source = {"Content-Type": "a/b", "Cache-Control": "public", "x-amz-meta-a": "1", "x-amz-meta-b": "2"}
         # Each of these changes one header, adds one, or lacks some.
@@ -32,7 +32,7 @@ class CopyTest(S3Test):
             for command in ("cp", "mv"):
                 refusal = cluster.run_larder(command, key, key + str(number), exit_status=1)
                 self.assertIn("different headers", refusal.stderr)
-        self.has(key, b"same")
+        self.assert_object(key, b"same")
 
         # `put` fails if only the type differs.
         with open(cluster.path("source"), "wb") as file:
@@ -141,8 +141,8 @@ class UnavailableTest(ClusterTest):
 
 class LostReplicasTest(S3Test):
     def test_an_object(self):
-        cluster = self.store(volumes=2)
-        for name, ruin_file in (("/missing", os.unlink), ("/corrupt", damage)):
+        cluster = self.start_s3_store(volumes=2)
+        for name, ruin_file in (("/missing", os.unlink), ("/corrupt", corrupt_start)):
             key = self.bucket + name
             self.ok(self.s3.put(key, b"some bytes"))
             for path in files(cluster, key):
@@ -157,12 +157,12 @@ class LostReplicasTest(S3Test):
         self.assertIn(NO_REPLICA, cluster.run_larder("get", key, exit_status=1).stderr)
 
     def test_a_part(self):
-        cluster = self.store(volumes=2)
+        cluster = self.start_s3_store(volumes=2)
         key, parts = self.bucket + "/joined", [os.urandom(5 << 20), b"the second part"]
-        upload = self.upload(key, parts)
+        upload = self.begin_multipart(key, parts)
 
         # A missing or corrupt part is named, and the client can upload it again.
-        for ruin_file in (os.unlink, damage):
+        for ruin_file in (os.unlink, corrupt_start):
             for path in files_of(cluster, "/admin/s3/p/"):  # Parts are stored under this prefix.
                 if os.path.getsize(path) == len(parts[1]):
                     ruin_file(path)
@@ -174,4 +174,4 @@ class LostReplicasTest(S3Test):
                      lambda: all(record["key"] == key for record in cluster.work_left()))
 
         self.ok(self.s3.complete(key, upload, parts))
-        self.has(key, b"".join(parts))
+        self.assert_object(key, b"".join(parts))

@@ -28,7 +28,7 @@ class MetricsTest(S3Test):
         wait_for(str(wanted), lambda: series.items() <= metrics(cluster.master).items(), every=0.1)
 
     def test_keys_and_bytes_are_the_clients(self):
-        cluster = self.store(volumes=2)
+        cluster = self.start_s3_store(volumes=2)
 
         # The clients end up with 99 objects of 6000 bytes in all: 0 + 1 + ... + 100 = 5050, plus 1000, minus
         # 20 and 30. The bucket, the upload and its part are the store's own three keys.
@@ -37,7 +37,7 @@ class MetricsTest(S3Test):
         self.ok(self.s3.put(self.bucket + "/1", b"x" * 1001))
         self.expect(cluster.delete(self.bucket + "/20"), 204)
         self.expect(cluster.request("UNLINK", self.bucket + "/30"), 204)
-        self.upload(self.bucket + "/open", [b"a part"])
+        self.begin_multipart(self.bucket + "/open", [b"a part"])
 
         # The restarted master counts all keys, and census_whole says that this count is complete.
         cluster.master.stop()
@@ -54,11 +54,11 @@ class MetricsTest(S3Test):
                       str(status["problems"]))
 
     def test_latencies_by_kind(self):
-        cluster = self.store("--s3-domain", "s3.example", volumes=1)
+        cluster = self.start_s3_store("--s3-domain", "s3.example", volumes=1)
         key = self.bucket + "/key"
 
         # One upload takes longer than 0.1 s, because its last byte is held back.
-        slow = self.held(key, b"value")
+        slow = self.put_all_but_last_byte(key, b"value")
         time.sleep(0.15)
         self.ok(slow.send(b"e").answer())
 

@@ -158,7 +158,7 @@ class SlowDisk(ClusterTest):
         self.expect(report_age(store.master, hours=31), 200)
         store.master.stop()
         disk = SlowIndex(store.path("slow"))
-        disk.govern(store.master)
+        disk.apply_to(store.master)
         store.start_master()
 
         disk.delay(FOREVER_MS)

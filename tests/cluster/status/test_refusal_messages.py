@@ -15,7 +15,7 @@ from waiting import wait_for
 
 class RefusalMessages(RebuildTest):
     def test_a_denied_tag_or_lock_names_the_policy(self):
-        self.store(*credentials(self), account=ROOT, volumes=1)
+        self.start_s3_store(*credentials(self), account=ROOT, volumes=1)
         extras = {"s3:PutObjectTagging": {"x-amz-tagging": "a=b"}, "s3:PutObjectLegalHold": {HOLD: "ON"},
                   "s3:PutObjectRetention": {MODE: "GOVERNANCE", UNTIL: LATE}}
         statement = {"Effect": "Deny", "Principal": "*", "Action": list(extras),
@@ -24,11 +24,11 @@ class RefusalMessages(RebuildTest):
 
         for fields in extras.values():
             response = self.s3.put(self.object_key, b"v", fields)
-            self.denied(response)
+            self.assert_denied(response)
             self.assertIn(b"policy denies", response.body)
 
     def test_a_refused_access_key_is_told_which_permission_it_lacks(self):
-        cluster = self.store(*credentials(self), account=ROOT, volumes=1)
+        cluster = self.start_s3_store(*credentials(self), account=ROOT, volumes=1)
         ann, reader = endpoint_of(cluster.master, account=ANN), endpoint_of(cluster.master, account=READER)
         self.ok(self.s3.put("/home"))
 
@@ -39,11 +39,11 @@ class RefusalMessages(RebuildTest):
                                  (ann.get("/home"), "read permission is limited to other"),
                                  (ann.copy("/home/bob/k", "/home/ann/k"), "read permission is limited"),
                                  (ann.get(self.bucket, location=""), "is limited to other buckets")):
-            self.denied(response)
+            self.assert_denied(response)
             self.assertIn(reason, response.body.decode())
 
     def test_mc_is_told_what_to_use_instead(self):
-        self.store(*credentials(self), account=ROOT, volumes=1)
+        self.start_s3_store(*credentials(self), account=ROOT, volumes=1)
         admin, mc = "/minio/admin/v3/", {"User-Agent": "MinIO (linux; amd64) madmin-go/3.0.70 mc/RELEASE"}
         self.ok(self.s3.put("/minio"))  # mc's admin paths also look like keys in this bucket.
 
@@ -55,14 +55,14 @@ class RefusalMessages(RebuildTest):
                                  (self.s3.put(self.bucket, b"<Replication/>", replication=""),
                                   "larder follow"),
                                  (self.s3.get(admin + "tier", mc), "larder-migration(7)")):
-            self.refused(response, 501, "NotImplemented")
+            self.assert_s3_error(response, 501, "NotImplemented")
             self.assertIn(advice, response.body.decode())
 
         # For other clients, these paths name objects.
-        self.refused(self.s3.get(admin + "add-user"), 404, "NoSuchKey")
+        self.assert_s3_error(self.s3.get(admin + "add-user"), 404, "NoSuchKey")
 
     def test_a_full_volume_is_shown_as_full(self):
-        cluster = self.store(volumes=1)
+        cluster = self.start_s3_store(volumes=1)
         volume, = cluster.volumes
         volume.stop()
         volume.argv += ["--reserve", "1000T"]  # No disk has that much free space.

@@ -84,8 +84,8 @@ class LayoutTest(ClusterTest):
                          r"(?s)requests? without a response.*\nsequence ")
         # With ?part, the master reports only its own share of the status, which has no forecast.
         self.assertNotIn("fits", json.loads(fetch("GET", cluster.url + "/admin/status?part").body)["room"])
-        console.shows("Directories on " + HOST)
-        console.shows("\xa0MiB more data fits, with 2 replicas")
+        console.wait_for_text("Directories on " + HOST)
+        console.wait_for_text("\xa0MiB more data fits, with 2 replicas")
 
         # Another file fills the 20 MiB of the small disk. A warning begins at 85%, but the store stays ready.
         with open(small.dir + "/other", "wb", 0) as other:
@@ -94,20 +94,20 @@ class LayoutTest(ClusterTest):
             other.write(bytes(MIB))
             warning = f"space is running out on {HOST}:{small.dir} (85% used)"
             self.await_screen(cluster, warning)
-            console.shows(warning)
+            console.wait_for_text(warning)
             cluster.settle()
             piped = cluster.run_larder("status")
             self.assertRegex(piped.stdout, r"(?s)^ready\n.*\nwarning +disk " + re.escape(warning))
             self.assertEqual(fetch("GET", cluster.url + "/admin/ready").body, b"ready\n")
             other.write(bytes(4 * MIB))
         self.await_screen(cluster, f"{small.address} full 100% 0B", "no more data fits")
-        console.shows(small.address + " full")
+        console.wait_for_text(small.address + " full")
 
         # The large disk fails, and then its volume server does too.
         shutil.rmtree(large.dir, ignore_errors=True)
         screen = self.await_screen(cluster, f"{large.dir} {large.address} disk down")
         self.assertLessEqual(max(map(len, screen.splitlines())), 80, screen)
-        console.shows(large.address + " disk down")
+        console.wait_for_text(large.address + " disk down")
         self.assertNotIn(b"state good", console.get().body)  # This CSS class marks a healthy state.
         large.kill()
         self.await_screen(cluster, f"{large.dir} {large.address} down - -")
@@ -125,7 +125,7 @@ class LayoutTest(ClusterTest):
         run_command("umount", "-l", disks[1])
         self.assertNotIn("sv00", self.await_screen(cluster, volume.address + " degraded", "sv01 down"))
         with Console(cluster) as console:
-            console.shows(f"{objects_on_sv01} of 40 objects have no available replica")
+            console.wait_for_text(f"{objects_on_sv01} of 40 objects have no available replica")
             # The console says "objects". It uses the word "key" only for an access key.
             self.assertNotRegex(console.text(), r"(?<![Aa]ccess )\bkeys?\b")
 
@@ -139,7 +139,7 @@ class LayoutTest(ClusterTest):
 
         self.await_screen(cluster, f"has not been declared by {HOST}:{cluster.path('<b>ü?]0;?')}")
         with Console(cluster) as console:
-            console.shows(f"{cluster.path('<b>ü?]0;?')} {second.address} up")
+            console.wait_for_text(f"{cluster.path('<b>ü?]0;?')} {second.address} up")
 
         # The second volume declares it too. The master remembers a declaration while its volume is down.
         second.stop()
@@ -175,7 +175,7 @@ class LayoutTest(ClusterTest):
         screen = self.await_screen(cluster, address + " foreign", "added by mistake")
         self.assertEqual(words(screen).count("belongs to store"), 1, screen)
         with Console(cluster) as console:
-            console.shows(address + " foreign")
+            console.wait_for_text(address + " foreign")
             card = re.search(rb"(?s)>foreign<.*?</details>", console.get().body)[0]
             self.assertNotIn(b"<li>", card)
 

@@ -53,8 +53,8 @@ def rows(report, group):
 class OneMaster(S3Test):
     def setUp(self):
         self.log = self.enterContext(tempfile.TemporaryDirectory())
-        self.cluster = self.store(*credentials(self), *SECRET, "--access-log=changes", "--access-log-dir",
-                                  self.log, account=ROOT, volumes=1, volume_options=SECRET)
+        self.cluster = self.start_s3_store(*credentials(self), *SECRET, "--access-log=changes", "--access-log-dir",
+                                           self.log, account=ROOT, volumes=1, volume_options=SECRET)
 
     def run_as_admin(self, *args, **options):
         return self.cluster.run_larder(*args, *SECRET, **options)
@@ -298,7 +298,7 @@ class Sharded(S3Test, ShardsTest):
     def test_a_request_counts_once(self):
         shared = [*credentials(self), *SECRET]
         store = self.new_store(Guarded, **with_endpoint(*shared, volumes=1, volume_options=SECRET))
-        self.enter(store.master, account=ROOT)
+        self.use_new_bucket(store.master, account=ROOT)
         other = store.join([*shared, "--s3", str(free_port())])
         for key in (store.key_of(master, self.bucket + "/k") for master in (store.master, other)):
             self.ok(self.s3.put(key, b"1234"))

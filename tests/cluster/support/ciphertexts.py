@@ -4,8 +4,8 @@ import pathlib
 import re
 import tempfile
 
-from client_keys import KEY, keyed
-from command_runner import ANY, as_completed_process, run_larder
+from client_keys import KEY, sse_c_headers
+from command_runner import run_larder
 from s3 import S3Test, text
 from tool_cases import BackupTest, rebuild_arguments
 
@@ -17,28 +17,27 @@ def label_of(path):
     return re.search("Larder-Encrypted: (.*)", os.getxattr(path, FIELDS).decode())[1]
 
 
-def larder_decrypt(*args, key=KEY, input=None, **options):
-    """Runs `larder decrypt` with a key, and accepts any exit status. Returns a CompletedProcess."""
+def larder_decrypt(*args, key=KEY, **options):
+    """Runs `larder decrypt` with an SSE-C key. `options` are those of run_larder()."""
     with tempfile.TemporaryDirectory() as folder:
         key_file = pathlib.Path(folder, "key")
         key_file.write_bytes(key)
-        finished = run_larder("decrypt", key_file, *args, data=input, exit_status=ANY, **options)
-    return as_completed_process(finished)
+        return run_larder("decrypt", key_file, *args, **options)
 
 
 class CiphertextTest(S3Test, BackupTest):
     def keyed_store(self, *master_options, volumes=1, **options):
         """Starts a store that accepts objects with the client's key."""
-        return self.store("--client-keys", "--sync=none", *master_options, volumes=volumes, subvolumes=1,
-                          volume_options=["--sync=none"], **options)
+        return self.start_s3_store("--client-keys", "--sync=none", *master_options, volumes=volumes,
+                                   subvolumes=1, volume_options=["--sync=none"], **options)
 
     def put_keyed(self, name, value):
         """Stores bytes, or pairs of a part number and bytes. Returns the object's text."""
         if isinstance(value, bytes):
-            self.ok(self.s3.put(name, value, keyed()))
+            self.ok(self.s3.put(name, value, sse_c_headers()))
             return value
-        upload = self.upload(name, fields=keyed())
-        tags = {number: self.ok(self.s3.put(name, part, keyed(), uploadId=upload, partNumber=number))
+        upload = self.begin_multipart(name, fields=sse_c_headers())
+        tags = {number: self.ok(self.s3.put(name, part, sse_c_headers(), uploadId=upload, partNumber=number))
                 .headers["etag"] for number, part in value}
         self.join(name, upload, {number: f"<ETag>{tag}</ETag>" for number, tag in tags.items()})
         return b"".join(part for _, part in sorted(dict(value).items()))
@@ -51,9 +50,9 @@ class CiphertextTest(S3Test, BackupTest):
         self.assertTrue(text(answer, "ETag"), answer)
 
     def get_range(self, name, first, last):
-        return self.s3.get(name, {**keyed(), "Range": f"bytes={first}-{last}"})
+        return self.s3.get(name, {**sse_c_headers(), "Range": f"bytes={first}-{last}"})
 
-    def same(self, found, expected, what=""):
+    def assert_same_bytes(self, found, expected, what=""):
         """Compares bytes without printing them."""
         self.assertTrue(found == expected, f"{what}: {len(found)} bytes differ from {len(expected)} expected")
 

@@ -33,7 +33,7 @@ class Clock:
         return {"LD_PRELOAD": self.path + ".so", "SHIFTED_CLOCK": self.path,
                 "ASAN_OPTIONS": os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"}
 
-    def govern(self, *servers):
+    def apply_to(self, *servers):
         """The servers use this clock from their next start on."""
         for server in servers:
             server.environment = {**os.environ, **self.environment()}

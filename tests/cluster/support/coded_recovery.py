@@ -40,7 +40,7 @@ class Recovery(CodedTest, RebuildTest):
 
     RESTORES = False
 
-    def begin(self, **options):
+    def start_store(self, **options):
         self.cluster = self.coded_store("2+1", "--overwrite", "--erasure-above", "64", **options)
         self.values = {}
         return self.cluster
@@ -65,7 +65,7 @@ class Recovery(CodedTest, RebuildTest):
             self.write(key)
         return self.encode(*keys)
 
-    def forget(self, key):
+    def delete_and_wait(self, key):
         """Deletes a key, and waits until the index has no record of it."""
         self.expect(self.cluster.delete(key), 204)
         wait_for("the deletion has left no trace", lambda: not self.cluster.record(key))
@@ -105,8 +105,8 @@ class Recovery(CodedTest, RebuildTest):
         """Checks that `larder verify` finds nothing wrong, and that all objects can be read."""
         self.assertTrue(self.verify(self.cluster)["ok"])
         for key, value in self.values.items():
-            self.reads(self.cluster, key, value)
+            self.assert_reads(self.cluster, key, value)
 
-    def check(self, status, *options):
+    def run_verify(self, status, *options):
         """Runs `larder verify`, and returns its standard output."""
         return self.cluster.run_larder("verify", "--settle", "1ms", *options, exit_status=status).stdout

@@ -78,7 +78,7 @@ class CodedTest(S3Test):
         """Starts a store with S3 and, by default, K+M volumes. The background job is paused."""
         self.code = code
         options = {"volumes": len(labels_of(code)), "subvolumes": 1, **options}
-        return self.store("--erasure", code, "--grace", "0", *PAUSED, *master_options, **options)
+        return self.start_s3_store("--erasure", code, "--grace", "0", *PAUSED, *master_options, **options)
 
     def put_coded(self, cluster, key, size=LARGE, **headers):
         """Stores a new key, and returns its bytes once only its fragments are left."""
@@ -88,7 +88,7 @@ class CodedTest(S3Test):
         wait_labels(cluster, key, labels_of(self.code))
         return value
 
-    def reads(self, cluster, key, value):
+    def assert_reads(self, cluster, key, value):
         """Checks that a GET of the key returns `value`."""
         body = self.expect(cluster.get(key), 200).body
         self.assertEqual((len(body), md5(body)), (len(value), md5(value)), key)

@@ -39,6 +39,6 @@ class Console(Server):
     def text(self, path="/"):
         return html.unescape(re.sub(r"<[^>]*>", "", self.get(path).body.decode()))
 
-    def shows(self, words):
+    def wait_for_text(self, words):
         """Waits until the overview has these words."""
         wait_for("the overview says " + words, lambda: words in self.text(), every=0.1, explain=self.text)

@@ -98,7 +98,7 @@ class ConversionTest(CodedTest, LockTest, BackupTest):
         cluster = Relayed(**options)
         self.addCleanup(self._close, cluster)
         self.addCleanup(self.release_all)
-        self.enter(cluster.master)
+        self.use_new_bucket(cluster.master)
         return cluster
 
     def trap(self, request, key, action="hold"):
@@ -184,4 +184,4 @@ class ConversionTest(CodedTest, LockTest, BackupTest):
         shutil.rmtree(lost.dir)
         self.assertEqual(self.observe(), self.before)
         for key, version in self.versions:
-            self.denied(self.s3.delete(key, versionId=version))
+            self.assert_denied(self.s3.delete(key, versionId=version))

@@ -20,7 +20,7 @@ def flip_in_file(path, at):
     os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
 
 
-def spoil(path, hidden):
+def replace_with_garbage(path, hidden):
     """Moves a file to `hidden`, and leaves nonsense of the same size in its place."""
     shutil.move(path, hidden)
     with open(path, "wb") as file:
@@ -41,7 +41,7 @@ def files(cluster, key):
             for place in cluster.places_with(key)]
 
 
-def strip(*paths):
+def remove_attributes(*paths):
     """Leaves the files as `cp -r` would."""
     for path in paths:
         before = os.stat(path)

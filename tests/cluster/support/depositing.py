@@ -57,7 +57,7 @@ class DepositTest(S3Test, MastersTest):
     def use(self, cluster, **options):
         """Makes `s3` a client of the cluster's follower."""
         self.cluster, self.leader, self.follower = cluster, cluster.writer(), cluster.followers()[0]
-        self.enter(self.follower, **options)
+        self.use_new_bucket(self.follower, **options)
         self.object_key = self.bucket + "/k"
 
     def await_deposits(self):
@@ -69,7 +69,7 @@ class DepositTest(S3Test, MastersTest):
         wait_for("the follower deposits uploads", is_deposited, every=0.2)
 
     @contextlib.contextmanager
-    def counting(self, adopted=0, discarded=0):
+    def expecting_deposits(self, adopted=0, discarded=0):
         """The block must have this many uploads with each outcome, and leave no temporary file."""
         def counts():
             return [count(self.cluster.volumes, outcome) for outcome in ("adopted", "discarded", "expired")]
@@ -85,7 +85,7 @@ class DepositTest(S3Test, MastersTest):
                  lambda: not temporary_files(self.cluster.volumes), within=seconds * SLOW, every=0.05)
 
     def finish(self, connection, body=BODY):
-        """Completes an upload that held() has begun, and returns the response."""
+        """Completes an upload that put_all_but_last_byte() has begun, and returns the response."""
         return connection.send(body[-1:]).answer()
 
     def deposit_only(self, key, body=BODY):
@@ -94,7 +94,7 @@ class DepositTest(S3Test, MastersTest):
             name = 'larder_volume_request_duration_seconds_count{kind="post"}'
             return sum(metric(volume, name) for volume in self.cluster.volumes)
 
-        connection = self.held(key, body)
+        connection = self.put_all_but_last_byte(key, body)
         self.leader.pause()
         waiting = count(self.cluster.volumes) + self.cluster.replicas
         responded = responses() + self.cluster.replicas

@@ -105,7 +105,7 @@ class FailoverTest(NetworkTest):
     def new_hosts(self, count):
         return [self.host(f"store{self.hosts + 1}") for _ in range(count)]
 
-    def found(self, first, *options):
+    def found_store(self, first, *options):
         """Founds a store on this machine."""
         return first.start("a", "--listen", "0.0.0.0", *options)
 
@@ -121,7 +121,7 @@ class FailoverTest(NetworkTest):
         of the first three machines by now.
         """
         first, *others = machines = machines or self.new_hosts(3)
-        self.found(first)
+        self.found_store(first)
         self.stored = self.fill(first, objects(5))
         with racing():  # One barrier at the end is enough.
             for machine in others:

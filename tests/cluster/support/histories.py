@@ -28,8 +28,8 @@ def files_by_version(cluster, key, volumes=None):
 class HistoryTest(S3Test):
     """`self.histories` maps each key to its versions, oldest first. A delete marker's data is None."""
 
-    def enter(self, master, **options):
-        super().enter(master, **options)
+    def use_new_bucket(self, master, **options):
+        super().use_new_bucket(master, **options)
         self.histories = collections.defaultdict(dict)
 
     def set_versioning(self, status="Enabled"):

@@ -127,7 +127,7 @@ class ImportTest(NotificationTest):
         self.assertEqual({name: rows.get(name, 0) for name in counts}, counts, output)
         return output
 
-    def give(self, path, body=b"", headers=None, **query):
+    def put_at_source(self, path, body=b"", headers=None, **query):
         """Sends a PUT to the source."""
         headers = {"content-md5": b64(bytes.fromhex(md5(body))), **(headers or {})}
         self.expect(self.source.put(path, body, headers, **query), 200, 204)
@@ -136,7 +136,7 @@ class ImportTest(NotificationTest):
         """Stores a multipart object in the source."""
         upload = texts(self.ok(self.source.post(key, b"", headers, uploads="")), "UploadId")[0]
         for number, part in enumerate(parts, 1):
-            self.give(key, part, uploadId=upload, partNumber=number)
+            self.put_at_source(key, part, uploadId=upload, partNumber=number)
         self.ok(self.source.complete(key, upload, parts))
 
     def view(self, s3, key):

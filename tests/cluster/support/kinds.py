@@ -8,7 +8,7 @@ from collections.abc import Callable
 from urllib.parse import parse_qsl
 from xml.etree import ElementTree
 
-from client_keys import FRAME_TEXT, OTHER_KEY, keyed
+from client_keys import FRAME_TEXT, OTHER_KEY, sse_c_headers
 from locks import BYPASS, EARLY, HOLD, LATE, MODE, UNTIL
 from s3 import MIB, b64, joined_etag, text
 
@@ -119,7 +119,7 @@ class Sample:
         self.label = ("encrypted " if is_encrypted else "plain ") + kind.name
         self.name = (self.label + kind.suffix).encode()[:1024].decode()
         self.key = kind.bucket + "/" + self.name
-        self.client_key = keyed() if is_encrypted else {}
+        self.client_key = sse_c_headers() if is_encrypted else {}
         self.version = self.upload = self.completion = None
 
     @property
@@ -210,7 +210,7 @@ class Sample:
         yield "attributes", s3.get(key, client_key | attributes, attributes="", **query)
         yield "tags", s3.get(key, tagging="", **query)
         yield "acl", s3.get(key, acl="", **query)
-        yield "wrong key", s3.get(key, keyed(OTHER_KEY), **query)
+        yield "wrong key", s3.get(key, sse_c_headers(OTHER_KEY), **query)
         if client_key:
             yield "no key", s3.get(key, **query)
         if self.kind.bucket == VERSIONED:

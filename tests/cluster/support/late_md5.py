@@ -16,7 +16,7 @@ class LateTest(S3Test):
         """Begins a large upload, and returns its connection. While that is open, the janitor of the key's
         shard leaves MD5s pending for ten minutes, unless the store has an erasure code."""
         key = key or self.bucket + "/unfinished"
-        upload = self.held(key, bytes(MIB))
+        upload = self.put_all_but_last_byte(key, bytes(MIB))
         wait_for("the upload has begun", lambda: self.work(cluster, key))
         return upload
 
@@ -42,7 +42,7 @@ class LateTest(S3Test):
         """Returns the key's record if it has work. Unlike ?record, this does not ask for the MD5."""
         return next((record for record in cluster.work_left() if record["key"] == key), {})
 
-    def pending(self, cluster, name="k", parts=PARTS):
+    def put_with_pending_md5(self, cluster, name="k", parts=PARTS):
         """Stores a multipart object, checks that its MD5 is pending, and returns its key."""
         key = "%s/%s" % (self.bucket, name)
         self.assertEqual(text(self.put_in_parts(key, parts), "ETag"), joined_etag(parts))
@@ -62,7 +62,7 @@ class LateTest(S3Test):
         for place in record["volumes"]:
             answer = self.ok(fetch("GET", "http://%s/%s" % (place, location.split("/", 4)[4])))
             self.assertEqual((answer.headers["etag"], etag(answer.body)), (etag(WHOLE), etag(WHOLE)))
-        self.has(key, WHOLE, {"etag": joined_etag(PARTS)})
+        self.assert_object(key, WHOLE, {"etag": joined_etag(PARTS)})
 
 
 class EventTest(LateTest):

@@ -19,7 +19,7 @@ def versioning(status):
 class LockTest(S3Test):
     """Each test has a `bucket` with object lock. Most methods act on its `object_key`."""
 
-    def enter(self, master, **options):
+    def use_new_bucket(self, master, **options):
         self.s3, self.bucket = endpoint_of(master, **options), "/bucket-%03d" % next(self._buckets)
         self.object_key = self.bucket + "/k"
         # A master that has just started refuses this until it knows the releases of the other servers.
@@ -30,12 +30,12 @@ class LockTest(S3Test):
         """Stores a version, and returns its ID."""
         return self.ok(self.s3.put(self.object_key, b"value", fields)).headers["x-amz-version-id"]
 
-    def retain(self, mode, until, fields=None, **query):
+    def put_retention(self, mode, until, fields=None, **query):
         body = "<Mode>%s</Mode><RetainUntilDate>%s</RetainUntilDate>" % (mode, until) if mode else ""
         return self.s3.put(self.object_key, ("<Retention>%s</Retention>" % body).encode(), fields,
                            retention="", **query)
 
-    def hold(self, status, **query):
+    def put_legal_hold(self, status, **query):
         return self.s3.put(self.object_key, ("<LegalHold><Status>%s</Status></LegalHold>" % status).encode(),
                            legal_hold="", **query)
 
@@ -49,10 +49,10 @@ class LockTest(S3Test):
         batch = "<Delete><Object><Key>k</Key><VersionId>%s</VersionId></Object></Delete>" % version
         return texts(self.ok(self.s3.post(self.bucket, batch.encode(), fields, delete="")), "Error/Code")
 
-    def denied(self, answer):
-        self.refused(answer, 403, "AccessDenied")
+    def assert_denied(self, answer):
+        self.assert_s3_error(answer, 403, "AccessDenied")
 
     def is_locked(self, version, fields=None):
         """Checks that a version cannot be deleted, and is intact."""
-        self.denied(self.s3.delete(self.object_key, fields, versionId=version))
+        self.assert_denied(self.s3.delete(self.object_key, fields, versionId=version))
         self.assertEqual(self.ok(self.s3.get(self.object_key, versionId=version)).body, b"value")

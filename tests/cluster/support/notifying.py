@@ -18,7 +18,7 @@ class NotificationTest(LifecycleTest):
         """The bucket sends all events to `self.receiver`, the target "app" in the file `self.targets`."""
         self.receiver = Receiver(self, status)
         self.targets = targets_file(app=self.receiver)
-        store = self.store("--webhooks", self.targets, *master_options, volumes=volumes, **options)
+        store = self.start_s3_store("--webhooks", self.targets, *master_options, volumes=volumes, **options)
         self.notify(rule("app"))
         return store
 

@@ -13,7 +13,7 @@ import unittest
 
 import http11
 import kinds
-from client_keys import keyed
+from client_keys import sse_c_headers
 from command_runner import run_command
 from harness import BIN, COMPLAINTS
 from kinds import succeeded
@@ -174,7 +174,7 @@ class DrillSteps:
             succeeded(s3.put(key, key.encode()))
         for bucket, settings in SETTINGS.items():
             configure(s3, bucket, settings)
-        succeeded(s3.put("/sealed/secret", b"secret", keyed()))
+        succeeded(s3.put("/sealed/secret", b"secret", sse_c_headers()))
         succeeded(s3.put("/empty", None, {"x-amz-grant-read": "id=guest"}, acl=""))
         store.larder("put", "Native_Name/x", "-", data="/Native_Name/x")
         self.plain.append("/Native_Name/x")
@@ -231,7 +231,8 @@ class DrillSteps:
     def check_objects(self, s3):
         for key in self.plain:
             self.assertEqual(succeeded(s3.get(key)).body, key.encode())
-        self.assertEqual(succeeded(s3.get("/sealed/secret", keyed())).headers[kinds.MODE], "GOVERNANCE")
+        encrypted = succeeded(s3.get("/sealed/secret", sse_c_headers()))
+        self.assertEqual(encrypted.headers[kinds.MODE], "GOVERNANCE")
 
         for sample in self.samples:
             kind = sample.kind

@@ -19,12 +19,12 @@ def snapshot(*directories):
 class OldDiskTest(Recovery):
     def one_replica(self, *master_options, subvolumes=1):
         """Starts a store with a single volume."""
-        self.cluster = self.store("--grace", "0s", "--overwrite", *master_options, volumes=1,
-                                  subvolumes=subvolumes)
+        self.cluster = self.start_s3_store("--grace", "0s", "--overwrite", *master_options, volumes=1,
+                                           subvolumes=subvolumes)
         self.values = {}
         return self.cluster
 
-    def upload(self, *keys, size=3000):
+    def put_random_objects(self, *keys, size=3000):
         for key in keys:
             self.values[key] = os.urandom(size)
             self.soon(lambda key=key: self.cluster.put(key, self.values[key]), 201, 204)
@@ -49,7 +49,7 @@ class OldDiskTest(Recovery):
         for path in self.cluster.files(volume):
             os.unlink(os.path.join(volume.dir, path))
 
-    def recovers(self, status, *arguments):
+    def run_recover(self, status, *arguments):
         """Runs `larder recover`, checks that its verdict matches `status`, and returns its output."""
         finished = self.cluster.run_larder("recover", *arguments, exit_status=status)
         said = finished.stderr + finished.stdout

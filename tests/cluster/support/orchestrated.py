@@ -53,7 +53,7 @@ class OrchestratedTest(FailoverTest):
         machine.stop()
         self.launch(machine)
 
-    def replace(self, machine):
+    def restart_with_empty_disks(self, machine):
         """Restarts a pod with empty disks."""
         machine.stop()
         for disk in self.DISKS:

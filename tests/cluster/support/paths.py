@@ -12,7 +12,7 @@ from unittest import mock
 import coding
 import kinds
 from access import file_with
-from client_keys import keyed
+from client_keys import sse_c_headers
 from command_runner import run_command
 from console import Console
 from console_user import User, text_of
@@ -352,7 +352,7 @@ def larder_import(store):
 def copy_object(store):
     store.create_other_buckets("-copied")
     for sample in store.current_samples():
-        client_keys = keyed() | keyed(source=True) if sample.client_key else {}
+        client_keys = sse_c_headers() | sse_c_headers(source=True) if sample.client_key else {}
         succeeded(store.s3.copy(sample.key, sample.key_in(store.suffix), client_keys))
 
 
@@ -362,7 +362,7 @@ def upload_part_copy(store):
     for sample in store.current_samples():
         key = sample.key_in(store.suffix)
         upload = text(succeeded(store.s3.post(key, None, sample.client_key, uploads="")), "UploadId")
-        headers = keyed() | keyed(source=True) if sample.client_key else {}
+        headers = sse_c_headers() | sse_c_headers(source=True) if sample.client_key else {}
 
         listed, start = "", 0
         for number, size in enumerate(sample.kind.sizes, 1):
@@ -426,7 +426,7 @@ def zip_and_upload(store):
         for bucket in BUCKETS:
             archive = zipfile.ZipFile(io.BytesIO(succeeded(console.get(f"/zip?prefix={bucket}/")).body))
             for name in archive.namelist():
-                client_key = keyed() if "/encrypted folder" in name else {}
+                client_key = sse_c_headers() if "/encrypted folder" in name else {}
                 succeeded(store.s3.put("/" + name.replace("/", "-zip/", 1), archive.read(name), client_key))
 
 

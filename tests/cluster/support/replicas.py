@@ -61,16 +61,16 @@ def on_disks(objects, volumes):
     return found
 
 
-def short(cluster, objects, volumes=None):
+def under_replicated(cluster, objects, volumes=None):
     """Returns the keys that have too few intact files."""
     found = on_disks(objects, cluster.volumes if volumes is None else volumes)
     return [key for key in objects if found[key] < cluster.replicas]
 
 
-def confirm(cluster, objects, volumes=None):
+def assert_healthy(cluster, objects, volumes=None):
     """Checks that `larder status` reports a healthy store, and that the disks agree."""
     cluster.run_larder("status")
-    missing = short(cluster, objects, volumes)
+    missing = under_replicated(cluster, objects, volumes)
     assert not missing, "status exits with 0, but %d keys lack replicas" % len(missing)
 
     def counted():

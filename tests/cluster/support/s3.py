@@ -155,14 +155,14 @@ def files_of(cluster, prefix):
             if key_of_path(name.partition("/")[2].partition(".")[0])[0].startswith(prefix.encode())]
 
 
-def damage(path):
+def corrupt_start(path):
     """Overwrites the first bytes of a file."""
     with open(path, "r+b") as file:
         file.write(b"rot")
 
 
 class S3Test(ClusterTest):
-    """Each test has the client `s3` and a `bucket`, in the store of its class or in one from store()."""
+    """Each test has the client `s3` and a `bucket`, from its class's store or from start_s3_store()."""
 
     SHARED = False
     _buckets = itertools.count()
@@ -174,15 +174,15 @@ class S3Test(ClusterTest):
 
     def setUp(self):
         if self.SHARED:
-            self.enter(self.cluster.master)
+            self.use_new_bucket(self.cluster.master)
 
-    def store(self, *master_options, account=None, **options):
+    def start_s3_store(self, *master_options, account=None, **options):
         """Starts a store with an S3 endpoint, enters it, and returns its Cluster."""
         cluster = self.new_cluster(**with_endpoint(*master_options, **options))
-        self.enter(cluster.master, account=account)
+        self.use_new_bucket(cluster.master, account=account)
         return cluster
 
-    def enter(self, master, **options):
+    def use_new_bucket(self, master, **options):
         """Makes `s3` a client of this master, and creates a new `bucket`."""
         self.s3, self.bucket = endpoint_of(master, **options), "/bucket-%03d" % next(self._buckets)
         self.ok(self.s3.put(self.bucket))
@@ -190,18 +190,18 @@ class S3Test(ClusterTest):
     def ok(self, answer):
         return self.expect(answer, 200)
 
-    def refused(self, answer, status, code):
+    def assert_s3_error(self, answer, status, code):
         """Checks that a response is the S3 error with this HTTP status and code."""
         self.assertEqual(text(self.expect(answer, status), "Code"), code, answer)
         self.assertEqual(text(answer, "RequestId"), answer.headers["x-amz-request-id"])
 
-    def has(self, key, value, fields=None):
+    def assert_object(self, key, value, fields=None):
         """Checks that a GET of the key returns `value`, and the headers in `fields`."""
         answer = self.ok(self.s3.get(key))
         self.assertEqual((len(answer.body), md5(answer.body)), (len(value), md5(value)), key)
         self.assertEqual({name: answer.headers.get(name) for name in fields or {}}, fields or {})
 
-    def upload(self, key, parts=(), fields=None):
+    def begin_multipart(self, key, parts=(), fields=None):
         """Begins a multipart upload with these parts, and returns its ID."""
         upload = text(self.ok(self.s3.post(key, None, fields, uploads="")), "UploadId")
         for number, part in reversed(list(enumerate(parts, 1))):
@@ -210,9 +210,9 @@ class S3Test(ClusterTest):
         return upload
 
     def put_in_parts(self, key, parts, fields=None):
-        return self.ok(self.s3.complete(key, self.upload(key, parts, fields), parts))
+        return self.ok(self.s3.complete(key, self.begin_multipart(key, parts, fields), parts))
 
-    def held(self, key, value, fields=None, **query):
+    def put_all_but_last_byte(self, key, value, fields=None, **query):
         """Sends a PUT without its last byte, and returns the connection."""
         fields = {"Expect": "100-continue", **(fields or {})}
         connection = self.s3.begin("PUT", key, value, fields, **query)

@@ -55,7 +55,7 @@ class ShardedS3Test(S3Test, ShardsTest):
         store = self.new_store(**with_endpoint(*options, volumes=volumes, **more))
         for _ in range(shards - 1):
             store.join([])
-        self.enter(store.master)
+        self.use_new_bucket(store.master)
         return store
 
     def keys_at(self, name, names):
@@ -66,23 +66,23 @@ class ShardedS3Test(S3Test, ShardsTest):
         """Sends the common S3 requests for a key of each of these shards, and then deletes the bucket."""
         keys = [next(self.keys_at(name, names)) for name in names]
         for key in keys:
-            self.refused(self.s3.get(key), 404, "NoSuchKey")
-            self.refused(self.s3.get(key, acl=""), 404, "NoSuchKey")
+            self.assert_s3_error(self.s3.get(key), 404, "NoSuchKey")
+            self.assert_s3_error(self.s3.get(key, acl=""), 404, "NoSuchKey")
             self.ok(self.s3.put(key, key.encode(), FIELDS))
-            self.refused(self.s3.put(key, b"x", {"If-None-Match": "*"}), 412, "PreconditionFailed")
+            self.assert_s3_error(self.s3.put(key, b"x", {"If-None-Match": "*"}), 412, "PreconditionFailed")
             self.ok(self.s3.get(key, acl=""))
-            self.has(key, key.encode(), FIELDS)
+            self.assert_object(key, key.encode(), FIELDS)
         for source, key in zip(keys, keys[1:]):
             self.ok(self.s3.copy(source, key))
-            self.has(key, keys[0].encode(), FIELDS)
+            self.assert_object(key, keys[0].encode(), FIELDS)
         for key in keys:
             self.put_in_parts(key, [PART, b"end"], FIELDS)
-            self.has(key, PART + b"end", FIELDS)
+            self.assert_object(key, PART + b"end", FIELDS)
         short = sorted(key[len(self.bucket) + 1:] for key in keys)
         self.assertEqual(texts(self.s3.get(self.bucket), "Contents/Key"), short)
-        self.refused(self.s3.delete(self.bucket), 409, "BucketNotEmpty")
+        self.assert_s3_error(self.s3.delete(self.bucket), 409, "BucketNotEmpty")
         answer = self.ok(self.s3.post(self.bucket, delete_document(short), delete=""))
         self.assertEqual(sorted(texts(answer, "Deleted/Key")), short)
         self.expect(self.s3.delete(self.bucket), 204)
         for key in keys:
-            self.refused(self.s3.put(key, b"x"), 404, "NoSuchBucket")
+            self.assert_s3_error(self.s3.put(key, b"x"), 404, "NoSuchBucket")

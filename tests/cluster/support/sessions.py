@@ -25,7 +25,7 @@ def for_sts(s3):
     return sts
 
 
-def ask(s3, **parameters):
+def assume_role(s3, **parameters):
     """Sends AssumeRole, and returns the response."""
     return for_sts(s3).post("/", urlencode({"Action": "AssumeRole", **parameters}).encode(), FORM)
 
@@ -40,7 +40,7 @@ class Session(S3):
     @classmethod
     def of(cls, parent, **parameters):
         """Returns a new session of the client `parent`."""
-        answer = ask(parent, **parameters)
+        answer = assume_role(parent, **parameters)
         assert answer.status == 200, answer
         return cls(parent.port, *(text(answer, "*/Credentials/" + name)
                                   for name in ("AccessKeyId", "SecretAccessKey", "SessionToken")))

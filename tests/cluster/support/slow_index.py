@@ -17,7 +17,7 @@ class SlowIndex:
         with open(path, "wb") as file:
             file.write(bytes(24))
 
-    def govern(self, master):
+    def apply_to(self, master):
         """The master uses this disk from its next start on."""
         asan = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
         master.environment = {**os.environ, "LD_PRELOAD": self.path + ".so", "SLOW_TABLES": self.path,

@@ -1,7 +1,7 @@
 """Base classes for tests that run the larder command."""
 import shutil
 
-from command_runner import as_completed_process, run_larder
+from command_runner import run_larder
 from harness import ClusterTest, file_path
 from waiting import wait_for
 
@@ -18,6 +18,7 @@ def volumes_of(cluster):
 
 class ToolTest(ClusterTest):
     def run_tool(self, cluster, status, *args, **options):
+        """Only the numbered tests call this. Other tests call cluster.run_larder()."""
         done = cluster.larder(*args, **options)
         if done.returncode != status:
             raise AssertionError("larder %s: exit status %d, not %d\n%s%s" % (
@@ -50,18 +51,17 @@ class ToolTest(ClusterTest):
 
 class BackupTest(ToolTest):
     def backup(self, cluster, name="backup", status=0, **options):
-        """Returns the path of a new backup, and the command's CompletedProcess."""
+        """Returns the path of a new backup, and the finished command."""
         path = cluster.path(name)
-        return path, as_completed_process(cluster.run_larder("backup", path, exit_status=status, **options))
+        return path, cluster.run_larder("backup", path, exit_status=status, **options)
 
     def read(self, path):
         with open(path, "rb") as file:
             return file.read()
 
     def restore(self, cluster, path, directory="index", status=0, **options):
-        finished = cluster.run_larder("restore", path, "--db", cluster.path(directory),
-                                      exit_status=status, **options)
-        return as_completed_process(finished)
+        index = cluster.path(directory)
+        return cluster.run_larder("restore", path, "--db", index, exit_status=status, **options)
 
     def lose_index(self, cluster):
         cluster.client.close()
@@ -87,19 +87,6 @@ class BenchTest(ClusterTest):
 
 
 class OperatorTest(ClusterTest):
-    def tool(self, cluster, code, *args):
-        done = cluster.larder(*args)
-        text = (done.stdout + done.stderr).decode()
-        self.assertEqual(done.returncode, code, text)
-        return text
-
     def volume(self, cluster, name):
         """Returns the master's description of a volume, or None if it has no volume of that name."""
         return next((volume for volume in volumes_of(cluster) if volume["name"] == name), None)
-
-
-def run(test, cluster, code, *args):
-    done = cluster.larder(*args, timeout=60)
-    said = (done.stdout + done.stderr).decode()
-    test.assertEqual(done.returncode, code, said)
-    return said

@@ -47,19 +47,20 @@ class VolumeTest(ClusterTest):
     def path(self, name):
         return file_path("/%s/%s" % (self._testMethodName, name))
 
-    def ask(self, method, path, headers=None, body=None):
+    def request_as_master(self, method, path, headers=None, body=None):
         """Sends a request to `volume`, as its master would."""
         return fetch(method, self.volume.url + path, body, {"Larder-Internal": "1", **(headers or {})})
 
     def put(self, name, data):
-        self.expect(self.ask("PUT", self.path(name), {"x-amz-meta-from": "source"}, data), 201)
+        self.expect(self.request_as_master("PUT", self.path(name), {"x-amz-meta-from": "source"}, data), 201)
         return self.path(name)
 
     def copy(self, source, checksum, to, **headers):
         """Tells the volume server to copy one of its own files."""
         headers = {"Larder-Copy-" + name: value for name, value in {"Timeout": "60000", **headers}.items()}
-        return self.ask("PUT", to, {"Larder-Copy-From": "%s %s" % (checksum, source),
-                                    "Content-Type": "text/plain", "x-amz-meta-to": "copy", **headers})
+        headers = {"Larder-Copy-From": f"{checksum} {source}", "Content-Type": "text/plain",
+                   "x-amz-meta-to": "copy", **headers}
+        return self.request_as_master("PUT", to, headers)
 
     def put_parts(self, parts=PARTS):
         return [(md5(data), self.put("part%d" % i, data)) for i, data in enumerate(parts)]
@@ -67,21 +68,22 @@ class VolumeTest(ClusterTest):
     def join(self, parts, to, later=True):
         """Joins the results of put_parts() into one file. With `later`, its MD5 stays pending."""
         headers = {"Larder-Joined": JOINED, **({"Larder-MD5": "later"} if later else {})}
-        return self.ask("POST", to, headers, "\n".join("%s %s" % part for part in parts).encode())
+        body = "\n".join("%s %s" % part for part in parts).encode()
+        return self.request_as_master("POST", to, headers, body)
 
-    def pending(self):
+    def put_with_pending_md5(self):
         """Returns the path and digest of a new object whose MD5 is pending."""
         path = self.path("joined")
         response = self.expect(self.join(self.put_parts(), path), 201)
         self.assertIsNone(response.headers.get("content-md5"))
         return path, response.headers["larder-digest"]
 
-    def compute(self, path):
+    def compute_md5(self, path):
         """Tells the volume server to compute a pending MD5."""
-        return self.ask("POST", path, {"Larder-MD5": "compute"})
+        return self.request_as_master("POST", path, {"Larder-MD5": "compute"})
 
     def expect_content(self, path, data):
-        response = self.expect(self.ask("GET", path), 200)
+        response = self.expect(self.request_as_master("GET", path), 200)
         self.assertTrue(response.body == data, path)
         return response
 

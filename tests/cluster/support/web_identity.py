@@ -27,7 +27,7 @@ def failed_check(message):
 
 
 class WebIdentityTest(S3Test):
-    """After serve(), a test has `issuer`, the store `cluster`, and the object `object` in `bucket`."""
+    """After start_sso_store(), a test has an `issuer`, a `cluster`, and a `bucket` with one `object`."""
 
     def setUp(self):
         self.issuer, self.secret = self.new_issuer(), Secret()
@@ -42,18 +42,18 @@ class WebIdentityTest(S3Test):
         return {"volumes": 1, "subvolumes": 1, "volume_options": self.secret.options,
                 "master_options": [*self.security, *self.issuer.options(*more)]}
 
-    def serve(self, *more, **how):
+    def start_sso_store(self, *more, **how):
         """Starts a store that trusts the issuer. `more` are further options of its master."""
         options = self.options(*more)
         self.cluster = self.new_cluster(**with_endpoint(*options.pop("master_options"), **options, **how))
         if self.cluster.master.running():
-            self.furnish(self.cluster.master)
+            self.store_sample_object(self.cluster.master)
         return self.cluster
 
-    def furnish(self, master):
+    def store_sample_object(self, master):
         """Enters the store as the root user, and stores `object`."""
         self.master = master
-        self.enter(master, account=ROOT)
+        self.use_new_bucket(master, account=ROOT)
         self.object = self.bucket + "/a"
         self.ok(self.s3.put(self.object, b"value"))
 
@@ -84,7 +84,7 @@ class WebIdentityTest(S3Test):
         for word in words:
             self.assertIn(word, failed_check(text(response, "Error/Message")))
 
-    def invalid(self, token, *words):
+    def assert_invalid_token(self, token, *words):
         """Checks that the token is refused as invalid, with these words in the message."""
         self.sts_refused(self.exchange(token), 400, "InvalidIdentityToken", *words)
 
@@ -98,7 +98,7 @@ class WebIdentityTest(S3Test):
         return "".join(letter for letter, response in responses.items()
                        if self.expect(response, 200, 403).status == 200)
 
-    def ended(self, session):
+    def assert_ended(self, session):
         """Checks that the session can neither read nor write."""
         self.assertEqual(self.abilities(session), "")
 

@@ -14,7 +14,7 @@ DATA = b"written once"
 
 class AbandonedVersionsTest(S3Test):
     def versioned_store(self, volumes, *options):
-        store = self.store(*options, volumes=volumes, replicas=3)
+        store = self.start_s3_store(*options, volumes=volumes, replicas=3)
         self.ok(self.s3.put(self.bucket, ENABLED, versioning=""))
         return store, self.bucket + "/k"
 
@@ -43,7 +43,7 @@ class AbandonedVersionsTest(S3Test):
         """Completes a multipart upload whose join on the volumes fails, so that the master starts over and
         copies the parts itself. Returns the store, the key and the version ID."""
         store, key = self.versioned_store(5, "--min-replicas", "3")
-        upload = self.upload(key, [DATA])
+        upload = self.begin_multipart(key, [DATA])
         frozen, killed, _ = self.holders(store, "")
 
         # Of the three volumes with the part, one joins it and dies, and one never responds.
@@ -70,15 +70,15 @@ class AbandonedVersionsTest(S3Test):
         store, key, version = self.complete_after_failed_join()
         self.expect(self.s3.delete(key, versionId=version), 204)
         self.versions_after_rebuild(store)
-        self.refused(self.s3.get(key), 404, "NoSuchKey")
+        self.assert_s3_error(self.s3.get(key), 404, "NoSuchKey")
 
     def test_an_overtaken_put_leaves_one_version(self):
         store, key = self.versioned_store(3)
         killed, frozen, _ = store.volumes
 
         # A second PUT overtakes the first, which must therefore start over under a later ID.
-        # held() sends all but the last byte.
-        with self.held(key, DATA) as connection:
+        # put_all_but_last_byte() sends all but the last byte.
+        with self.put_all_but_last_byte(key, DATA) as connection:
             overtaking = self.ok(self.s3.put(key, b"overtakes")).headers["x-amz-version-id"]
             frozen.pause()
             connection.send(DATA[-1:])

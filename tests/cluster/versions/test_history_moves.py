@@ -43,7 +43,7 @@ class LongHistoryTest(HistoryTest, ShardsTest):
 
     def test_a_history_stays_complete_while_it_moves(self):
         store = self.new_store(**with_endpoint(volumes=1))
-        self.enter(store.master)
+        self.use_new_bucket(store.master)
 
         # The key will belong to the second shard. Three of its versions have their own IDs as tags.
         candidates = (f"{self.bucket}/k{number}" for number in range(100))

@@ -4,7 +4,7 @@ A retention protects a version until a date, here EARLY or LATE. In the mode GOV
 with the header BYPASS can override it, but in the mode COMPLIANCE nobody can. A legal hold protects a version
 until it is turned off.
 
-Each test has a bucket with object lock. The inherited put(), retain() and hold() act on self.object_key.
+Each test has a bucket with object lock. The inherited put(), put_retention() and put_legal_hold() act on self.object_key.
 is_locked() checks that a version cannot be deleted and is intact. lock_of() returns the mode, the date and
 the hold. batch_errors() tries to delete a version with DeleteObjects, and returns the error codes.
 """
@@ -32,10 +32,10 @@ class Requests(LockTest):
     def test_the_lock_enables_versioning_and_cannot_be_turned_off(self):
         self.assertEqual(text(self.s3.get(self.bucket, object_lock=""), "ObjectLockEnabled"), "Enabled")
         self.assertEqual(text(self.s3.get(self.bucket, versioning=""), "Status"), "Enabled")
-        self.refused(self.s3.put(self.bucket, versioning("Suspended"), versioning=""), 409,
-                     "InvalidBucketState")
+        self.assert_s3_error(self.s3.put(self.bucket, versioning("Suspended"), versioning=""), 409,
+                             "InvalidBucketState")
         disabled = configuration().replace(b">Enabled<", b">Disabled<")
-        self.refused(self.s3.put(self.bucket, disabled, object_lock=""), 400, "MalformedXML")
+        self.assert_s3_error(self.s3.put(self.bucket, disabled, object_lock=""), 400, "MalformedXML")
         self.assertGreaterEqual(self.s3.delete(self.bucket, object_lock="").status, 400)
         self.ok(self.s3.get(self.bucket, object_lock=""))
 
@@ -46,27 +46,27 @@ class Requests(LockTest):
         self.ok(self.s3.put(self.object_key, b"value", {HOLD: "OFF"}))
 
         # Without object lock, the bucket has no configuration and refuses a hold.
-        self.refused(self.s3.get(self.bucket, object_lock=""), 404, "ObjectLockConfigurationNotFoundError")
-        self.refused(self.s3.post(self.object_key, None, {HOLD: "ON"}, uploads=""), 400, "InvalidRequest")
-        self.refused(self.s3.put(self.bucket, configuration(), object_lock=""), 409, "InvalidBucketState")
+        self.assert_s3_error(self.s3.get(self.bucket, object_lock=""), 404, "ObjectLockConfigurationNotFoundError")
+        self.assert_s3_error(self.s3.post(self.object_key, None, {HOLD: "ON"}, uploads=""), 400, "InvalidRequest")
+        self.assert_s3_error(self.s3.put(self.bucket, configuration(), object_lock=""), 409, "InvalidBucketState")
 
         # With versioning, the lock can be enabled, and it also protects the null version.
         self.ok(self.s3.put(self.bucket, versioning("Enabled"), versioning=""))
         self.ok(self.s3.put(self.bucket, configuration(), object_lock=""))
-        self.ok(self.hold("ON"))
+        self.ok(self.put_legal_hold("ON"))
         self.is_locked("null")
         self.put()
         self.is_locked("null")
 
     def test_a_write_during_delete_bucket_keeps_the_bucket_locked(self):
         for _ in range(60):  # DeleteBucket aborts these after it has found the bucket empty.
-            self.upload(self.object_key)
+            self.begin_multipart(self.object_key)
         self.ok(self.s3.put(self.bucket, configuration("<Mode>COMPLIANCE</Mode><Days>1</Days>"),
                             object_lock=""))
 
-        # The upload finishes while DeleteBucket is aborting the multipart uploads. held() sends all but
+        # The upload finishes while DeleteBucket is aborting the multipart uploads. put_all_but_last_byte() sends all but
         # the last byte, and the loop waits until the first multipart upload is gone.
-        writing = self.held(self.object_key, b"value")
+        writing = self.put_all_but_last_byte(self.object_key, b"value")
         with ThreadPoolExecutor() as pool:
             deletion = pool.submit(endpoint_of(self.cluster.master).delete, self.bucket)
             while not deletion.done() and len(texts(self.s3.get(self.bucket, uploads=""), "Upload")) == 60:
@@ -75,29 +75,29 @@ class Requests(LockTest):
 
         # Either request may win, but a stored object is always locked.
         if written.status == 200:
-            self.refused(deletion.result(), 409, "BucketNotEmpty")
+            self.assert_s3_error(deletion.result(), 409, "BucketNotEmpty")
             self.assertEqual(text(self.s3.get(self.bucket, object_lock=""), "ObjectLockEnabled"), "Enabled")
             self.is_locked(written.headers["x-amz-version-id"])
         else:  # The settings were removed first.
             self.assertEqual((written.status, deletion.result().status), (503, 204))
 
     def test_only_an_existing_version_can_be_locked(self):
-        self.refused(self.hold("ON"), 404, "NoSuchKey")
+        self.assert_s3_error(self.put_legal_hold("ON"), 404, "NoSuchKey")
         self.put()
-        self.refused(self.hold("ON", versionId="1v"), 404, "NoSuchVersion")  # A valid but unused ID.
-        self.refused(self.s3.get(self.object_key, retention=""), 404, "NoSuchObjectLockConfiguration")
-        self.refused(self.s3.get(self.object_key, legal_hold=""), 404, "NoSuchObjectLockConfiguration")
+        self.assert_s3_error(self.put_legal_hold("ON", versionId="1v"), 404, "NoSuchVersion")  # A valid but unused ID.
+        self.assert_s3_error(self.s3.get(self.object_key, retention=""), 404, "NoSuchObjectLockConfiguration")
+        self.assert_s3_error(self.s3.get(self.object_key, legal_hold=""), 404, "NoSuchObjectLockConfiguration")
         marker = self.s3.delete(self.object_key).headers["x-amz-version-id"]
-        self.refused(self.hold("ON", versionId=marker), 405, "MethodNotAllowed")
+        self.assert_s3_error(self.put_legal_hold("ON", versionId=marker), 405, "MethodNotAllowed")
 
     def test_governance(self):
         version = self.put({MODE: "GOVERNANCE", UNTIL: EARLY})
         self.is_locked(version)
 
         # A retention can be extended, but only a bypass shortens it.
-        self.ok(self.retain("GOVERNANCE", LATE))
-        self.denied(self.retain("GOVERNANCE", EARLY))
-        self.ok(self.retain("GOVERNANCE", EARLY, BYPASS))
+        self.ok(self.put_retention("GOVERNANCE", LATE))
+        self.assert_denied(self.put_retention("GOVERNANCE", EARLY))
+        self.ok(self.put_retention("GOVERNANCE", EARLY, BYPASS))
         self.assertEqual(self.lock_of(self.object_key), ("GOVERNANCE", EARLY, None))
 
         # Only a bypass deletes the version.
@@ -108,14 +108,14 @@ class Requests(LockTest):
 
     def test_compliance_binds_every_route(self):
         version = self.put()
-        self.ok(self.retain("COMPLIANCE", LATE))
-        self.denied(self.retain("COMPLIANCE", EARLY, BYPASS))
+        self.ok(self.put_retention("COMPLIANCE", LATE))
+        self.assert_denied(self.put_retention("COMPLIANCE", EARLY, BYPASS))
         self.expect(self.s3.delete(self.object_key, tagging=""), 204)  # Changing the tags keeps the lock.
         self.is_locked(version, BYPASS)
         self.expect(self.cluster.request("DELETE", self.object_key, query="versionId=" + version), 403)
         self.cluster.run_larder("rm", self.object_key)  # This adds a delete marker.
         self.assertEqual(self.batch_errors(version, BYPASS), ["AccessDenied"])
-        self.refused(self.s3.delete(self.bucket), 409, "BucketNotEmpty")
+        self.assert_s3_error(self.s3.delete(self.bucket), 409, "BucketNotEmpty")
         self.is_locked(version, BYPASS)
 
     def test_default_retention(self):
@@ -152,10 +152,10 @@ class S3Groups(Joining, S3Masters):
 
 class Stores(LockTest, ShardsTest):
     def test_rebuild(self):
-        store = self.store(volumes=1)
+        store = self.start_s3_store(volumes=1)
         unchanged, changed, unlocked = (self.put({MODE: "GOVERNANCE", UNTIL: EARLY}) for _ in range(3))
-        self.ok(self.retain("COMPLIANCE", LATE, BYPASS, versionId=changed))
-        self.ok(self.retain(None, None, BYPASS, versionId=unlocked))  # This removes the retention.
+        self.ok(self.put_retention("COMPLIANCE", LATE, BYPASS, versionId=changed))
+        self.ok(self.put_retention(None, None, BYPASS, versionId=unlocked))  # This removes the retention.
 
         store.master.kill()
         shutil.rmtree(store.path("index"))
@@ -169,7 +169,7 @@ class Stores(LockTest, ShardsTest):
 
         # A lock holds while its volume is offline.
         store.volumes[0].stop()
-        self.denied(self.s3.delete(self.object_key, BYPASS, versionId=changed))
+        self.assert_denied(self.s3.delete(self.object_key, BYPASS, versionId=changed))
 
         # The changed retention has survived.
         store.volumes[0].start()
@@ -184,7 +184,7 @@ class Stores(LockTest, ShardsTest):
         store = Cluster(**with_endpoint("--credentials", accounts, *secret.options, volumes=1,
                                         volume_options=secret.options))
         self.addCleanup(self._close, store)
-        self.enter(store.master, account=root)
+        self.use_new_bucket(store.master, account=root)
         admin = self.s3
         self.s3 = endpoint_of(store.master, account=app)
 
@@ -192,8 +192,8 @@ class Stores(LockTest, ShardsTest):
         version = self.put({MODE: "GOVERNANCE", UNTIL: LATE})
         self.is_locked(version, BYPASS)
         self.assertEqual(self.batch_errors(version, BYPASS), ["AccessDenied"])
-        self.denied(self.retain("GOVERNANCE", EARLY, BYPASS))
-        self.denied(self.s3.put(self.bucket, configuration(), object_lock=""))
+        self.assert_denied(self.put_retention("GOVERNANCE", EARLY, BYPASS))
+        self.assert_denied(self.s3.put(self.bucket, configuration(), object_lock=""))
         # The volume server's response does not reveal the internal header that holds the lock.
         redirected = self.ok(store.request("GET", self.object_key, None, basic(":".join(app))))
         self.assertNotIn("larder-retention", redirected.headers)
@@ -214,19 +214,19 @@ class Stores(LockTest, ShardsTest):
     def test_masters_and_shards(self):
         store = self.new_store(S3Groups, masters=2, etcds=1, volumes=1, subvolumes=1)
         # The client uses the follower. Each key gets a locked version, and then a newer one.
-        self.enter(next(master for master in store.masters if not store.report(master)["writes"]))
+        self.use_new_bucket(next(master for master in store.masters if not store.report(master)["writes"]))
         versions = {}
         for n in range(8):
             self.object_key = "%s/k%d" % (self.bucket, n)
             versions[self.object_key] = self.put()
-            self.ok(self.retain("GOVERNANCE", EARLY))
+            self.ok(self.put_retention("GOVERNANCE", EARLY))
             self.put()
 
         # The locks still hold, and can be changed, after a second shard has joined.
         store.join([])
         for self.object_key, version in versions.items():
             self.is_locked(version)
-            self.ok(self.hold("ON", versionId=version))
+            self.ok(self.put_legal_hold("ON", versionId=version))
             self.is_locked(version, BYPASS)
-            self.ok(self.hold("OFF", versionId=version))
+            self.ok(self.put_legal_hold("OFF", versionId=version))
             self.expect(self.s3.delete(self.object_key, BYPASS, versionId=version), 204)

@@ -53,7 +53,7 @@ class Requests(TagsTest):
             self.assert_tags(key, tags)
         self.expect(self.s3.delete(key, tagging=""), 204)
         self.assert_tags(key, {})
-        self.has(key, b"value", {name: before[name] for name in ("etag", "last-modified", "x-amz-meta-m")})
+        self.assert_object(key, b"value", {name: before[name] for name in ("etag", "last-modified", "x-amz-meta-m")})
 
     def test_copies_and_multipart_uploads(self):
         key, copy = self.bucket + "/k", self.bucket + "/copy"
@@ -71,7 +71,7 @@ class Requests(TagsTest):
         for fields, tags in cases:
             self.ok(self.s3.copy(key, copy, fields))
             self.assert_tags(copy, tags)
-        self.refused(self.s3.copy(key, copy, {"x-amz-tagging-directive": "MERGE"}), 400, "InvalidArgument")
+        self.assert_s3_error(self.s3.copy(key, copy, {"x-amz-tagging-directive": "MERGE"}), 400, "InvalidArgument")
 
         # A copy through the native API keeps the tags.
         self.expect(self.cluster.request("PUT", copy + "2", query="from=" + key), 201)
@@ -79,9 +79,9 @@ class Requests(TagsTest):
 
     def test_refusals(self):
         key = self.bucket + "/k"
-        self.refused(self.s3.put(key, tagging([("a", "1")]), tagging=""), 404, "NoSuchKey")
-        self.refused(self.s3.get("/no-bucket/k", tagging=""), 404, "NoSuchBucket")
-        self.refused(self.s3.put(key, b"", {"x-amz-tagging": "a=1&a=2"}), 400, "InvalidTag")
+        self.assert_s3_error(self.s3.put(key, tagging([("a", "1")]), tagging=""), 404, "NoSuchKey")
+        self.assert_s3_error(self.s3.get("/no-bucket/k", tagging=""), 404, "NoSuchBucket")
+        self.assert_s3_error(self.s3.put(key, b"", {"x-amz-tagging": "a=1&a=2"}), 400, "InvalidTag")
         self.expect(self.s3.head(key), 404)
 
         # Invalid tags and malformed documents leave the object's tags as they are.
@@ -96,10 +96,10 @@ class Requests(TagsTest):
             [("a", "line&#10;break")],  # a control character
         ]
         for pairs in invalid_tags:
-            self.refused(self.s3.put(key, tagging(pairs), tagging=""), 400, "InvalidTag")
+            self.assert_s3_error(self.s3.put(key, tagging(pairs), tagging=""), 400, "InvalidTag")
         for body in (b"", b"<Tagging/>", b"<Other><TagSet/></Other>", b"<Tagging><TagSet>",
                      b"<Tagging><TagSet><Tag><Key>a</Key></Tag></TagSet></Tagging>"):
-            self.refused(self.s3.put(key, body, tagging=""), 400, "MalformedXML")
+            self.assert_s3_error(self.s3.put(key, body, tagging=""), 400, "MalformedXML")
         self.assert_tags(key, {"a": "1"})
 
     def test_clients_cannot_send_the_internal_header(self):
@@ -132,7 +132,7 @@ class Requests(TagsTest):
 
 class Recovery(TagsTest, ShardsTest):
     def test_new_objects_with_large_tags(self):
-        store = self.store(volumes=1)
+        store = self.start_s3_store(volumes=1)
         put, joined, copy, native = keys = [self.bucket + name
                                             for name in ("/put", "/joined", "/copy", "/native")]
         self.ok(self.s3.put(put, b"value", LARGE_HEADERS))
@@ -143,14 +143,14 @@ class Recovery(TagsTest, ShardsTest):
         def assert_complete():
             for key in keys:
                 self.assert_tags(key, LARGE)
-                self.has(key, b"value", {"x-amz-meta-m": LARGE_HEADERS["x-amz-meta-m"]})
+                self.assert_object(key, b"value", {"x-amz-meta-m": LARGE_HEADERS["x-amz-meta-m"]})
 
         assert_complete()
         self.rebuild(store)
         assert_complete()
 
     def test_a_new_object_does_not_inherit_a_sidecar_that_has_survived(self):
-        store = self.store(volumes=1)
+        store = self.start_s3_store(volumes=1)
         key = self.bucket + "/k"
         self.ok(self.s3.put(key, b"same"))
         self.tag(key, {"a": "1"})
@@ -167,7 +167,7 @@ class Recovery(TagsTest, ShardsTest):
 
     def test_shards(self):
         store = self.new_store(Shards, **with_endpoint(volumes=1))
-        self.enter(store.master)
+        self.use_new_bucket(store.master)
         keys = ["%s/k%d" % (self.bucket, n) for n in range(12)]
         for key in keys:
             self.ok(self.s3.put(key, b"value"))

@@ -45,7 +45,7 @@ class Batches(HistoryTest, NotificationTest):
 
     def test_versions_share_index_writes(self):
         """One after the other, each version would take at least two index writes."""
-        store = self.store(*SHORT_DAY, volumes=1)
+        store = self.start_s3_store(*SHORT_DAY, volumes=1)
         self.write(self.bucket + "/newest", b"null")  # This key also has a version from before versioning.
         self.set_versioning()
 
@@ -108,7 +108,7 @@ class Batches(HistoryTest, NotificationTest):
     def test_protect_follows_the_order_of_the_request(self):
         """--protect refuses to destroy a current object. Deleting the newest version, a delete marker, makes
         version 3 current, so only that version is refused."""
-        self.store("--protect", volumes=1)
+        self.start_s3_store("--protect", volumes=1)
         self.set_versioning()
         versions = self.add_versions("k", 5)
         _, errors = self.delete_versions("k", versions[::-1])
@@ -116,7 +116,7 @@ class Batches(HistoryTest, NotificationTest):
         self.assert_histories()
 
     def test_other_clients_write_meanwhile(self):
-        store = self.store(volumes=1)
+        store = self.start_s3_store(volumes=1)
         self.set_versioning()
         versions = self.add_versions("k", COUNT)
         with ThreadPoolExecutor(1) as pool:

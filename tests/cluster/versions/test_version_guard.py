@@ -21,7 +21,7 @@ class GuardTest(HistoryTest, ShardsTest):
 
     def open_store(self, *kind, **options):
         store = self.new_store(*kind, **with_endpoint(replicas=1, **options))
-        self.enter(store.master)
+        self.use_new_bucket(store.master)
         return store
 
     def restart_from(self, server, programs):

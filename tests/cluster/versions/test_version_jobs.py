@@ -21,7 +21,7 @@ from harness import fetch, free_port
 from histories import HistoryTest, files_by_version
 from late_md5 import MD5, PARTS, WHOLE, LateTest
 from masters import MastersTest, have_etcd
-from s3 import damage, endpoint_of, text, with_endpoint
+from s3 import corrupt_start, endpoint_of, text, with_endpoint
 from shards import ShardsTest, owner
 from waiting import wait_for
 
@@ -53,7 +53,7 @@ class JobTest(HistoryTest):
 class RepairTest(JobTest, LateTest):
     @needs_replicas("rebalances a store of two volumes")
     def test_bad_replicas_of_noncurrent_versions(self):
-        store = self.store(*FAST, volumes=2, replicas=2)
+        store = self.start_s3_store(*FAST, volumes=2, replicas=2)
         # This postpones the automatic pass, which would find the problems first.
         self.audit(store, store.master)
         key, missing, stripped, deleted = self.fill()
@@ -64,7 +64,7 @@ class RepairTest(JobTest, LateTest):
         with self.subTest("a volume reports corruption"):
             for version in list(self.histories[key])[:2]:
                 path = files_by_version(store, key, store.volumes[:1])[version][0]
-                damage(path)
+                corrupt_start(path)
                 url = store.volumes[0].url + path.removeprefix(store.volumes[0].dir)
                 # With this header, the volume fails the read instead of redirecting it.
                 self.expect(fetch("GET", url, None, {"Larder-Internal": "1"}, follow=False), 404, 500)
@@ -121,7 +121,7 @@ class RepairTest(JobTest, LateTest):
 
     def test_a_running_volume_is_given_up(self):
         """No volume is spare, so the command has to read every kind of file."""
-        store = self.store(*FAST, volumes=2, replicas=2)
+        store = self.start_s3_store(*FAST, volumes=2, replicas=2)
         key, *_ = self.fill()
         self.tag(key)
         self.expect(store.put("/unlinked", "x"), 201)
@@ -131,7 +131,7 @@ class RepairTest(JobTest, LateTest):
 
     @needs_replicas("shrinks the store to two volumes")
     def test_a_lost_disk_and_a_drain(self):
-        store = self.store(*FAST, volumes=4, replicas=2)
+        store = self.start_s3_store(*FAST, volumes=4, replicas=2)
         keys = self.fill()
         self.tag(keys[0])
         # With versioning suspended, a delete replaces the null version with a null delete marker.
@@ -157,7 +157,7 @@ class RepairTest(JobTest, LateTest):
         self.assert_tagged(keys[0])
 
     def test_the_tombstone_of_a_version_spares_the_null_version(self):
-        store = self.store(*FAST, volumes=2, replicas=2)
+        store = self.start_s3_store(*FAST, volumes=2, replicas=2)
         (key,) = self.fill(1)
 
         # Deleting versions while a volume is down leaves tombstones.
@@ -178,7 +178,7 @@ class RepairTest(JobTest, LateTest):
 
     @needs_replicas("needs an MD5 that stays pending")
     def test_a_version_with_a_pending_md5_becomes_noncurrent(self):
-        store = self.store(volumes=2)
+        store = self.start_s3_store(volumes=2)
         self.set_versioning()
         # The MD5 of a multipart object is computed later. It stays pending while this upload is open.
         unfinished = self.postpone_md5s(store)
@@ -212,7 +212,7 @@ class LeaderTest(JobTest, MastersTest):
             server.start()
         store.start_master()
         old = store.writer()
-        self.enter(old)
+        self.use_new_bucket(old)
         keys = self.fill(2)
 
         old.stop()
@@ -247,7 +247,7 @@ class MoveTest(JobTest, ShardsTest):
 
     def test_a_shard_joins_and_leaves_while_clients_write(self):
         store = self.new_store(**with_endpoint(*FAST, volumes=1))
-        self.enter(store.master)
+        self.use_new_bucket(store.master)
         keys = self.fill(8)
         moving = [key for key in keys if owner(key, [1, 2]) == 2]
         self.assertTrue(1 < len(moving) < len(keys))

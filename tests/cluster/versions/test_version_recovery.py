@@ -149,7 +149,7 @@ class OneIndexTest(VersionsTest):
         self.assertCountEqual(texts(response, "Deleted/VersionId"), versions)
 
     def test_rebuild(self):
-        store = self.store(volumes=3, replicas=2)
+        store = self.start_s3_store(volumes=3, replicas=2)
         rng = self.begin_history(store, 1)
         retained = self.lock_versions()
         self.hold()
@@ -164,7 +164,7 @@ class OneIndexTest(VersionsTest):
         self.check_recovered(store, expected, retained)
 
     def test_restore(self):
-        store = self.store(volumes=3, replicas=2)
+        store = self.start_s3_store(volumes=3, replicas=2)
         rng = self.begin_history(store, 2)
         retained = self.lock_versions()
         path, _ = self.backup(store)
@@ -176,7 +176,7 @@ class OneIndexTest(VersionsTest):
         self.check_recovered(store, expected, retained)
 
     def test_commands_understand_versions(self):
-        store = self.store(volumes=2)
+        store = self.start_s3_store(volumes=2)
         path = self.bucket + "/k"
         self.write(path, b"null")
         backup, _ = self.backup(store)
@@ -233,7 +233,7 @@ class ShardTest(VersionsTest, ShardsTest):
     def test_one_shard_is_rebuilt_and_restored(self):
         store = self.new_store(**with_endpoint(volumes=1))
         second = store.join([])
-        self.enter(store.master)
+        self.use_new_bucket(store.master)
         db = second.argv[second.argv.index("--db") + 1]
         rng = self.begin_history(store, 3)
         backup, _ = self.backup(store)

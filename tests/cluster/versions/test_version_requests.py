@@ -128,7 +128,7 @@ class VersionTest(S3Test, ShardsTest):
     def empty_while_listing(self):
         """Deletes each page with DeleteObjects before it asks for the next."""
         for rows, _ in self.pages(7):
-            self.refused(self.s3.delete(self.bucket), 409, "BucketNotEmpty")
+            self.assert_s3_error(self.s3.delete(self.bucket), 409, "BucketNotEmpty")
             plain = [row for row in rows if "\x01" not in row.name]  # XML cannot hold that character.
             for name, version, _, _ in set(rows) - set(plain):
                 self.expect(self.s3.delete(self.bucket + "/" + name, versionId=version), 204)
@@ -154,8 +154,8 @@ class OneMaster(VersionTest):
         version = self.put(self.bucket + "/k", b"v")
         # A version marker needs a key marker, and "x" is not a valid version ID.
         for markers in ({"version-id-marker": version}, {"key-marker": "k", "version-id-marker": "x"}):
-            self.refused(self.s3.get(self.bucket, versions="", **markers), 400, "InvalidArgument")
-        self.refused(self.s3.put(self.bucket + "/k", b"w", versionId=version), 400, "InvalidArgument")
+            self.assert_s3_error(self.s3.get(self.bucket, versions="", **markers), 400, "InvalidArgument")
+        self.assert_s3_error(self.s3.put(self.bucket + "/k", b"w", versionId=version), 400, "InvalidArgument")
         self.assertEqual(list(self.pages(0)), [([], [])])  # max-keys=0 gives one empty page.
 
     def test_a_bucket_with_only_history_exists(self):
@@ -164,7 +164,7 @@ class OneMaster(VersionTest):
         # This deletes the internal key that marks the bucket, so only the delete marker is left.
         self.ok(self.cluster.request("DELETE", "/admin/stored/admin/s3/b" + self.bucket))
         self.ok(self.s3.head(self.bucket))
-        self.refused(self.s3.delete(self.bucket), 409, "BucketNotEmpty")
+        self.assert_s3_error(self.s3.delete(self.bucket), 409, "BucketNotEmpty")
 
     def test_native_api(self):
         store = self.cluster
@@ -221,7 +221,7 @@ class SeveralMasters(VersionTest):
     def test_shards(self):
         store = self.new_store(Shards, **with_endpoint(volumes=1))
         store.join([])
-        self.enter(store.master)
+        self.use_new_bucket(store.master)
         model = self.change_at_random(2)
         store.join([])
         self.assert_matches_model(model)
@@ -232,7 +232,7 @@ class SeveralMasters(VersionTest):
                 source = "%s/%s?versionId=%s" % (self.bucket, quote(name), version)
                 copy = self.ok(self.s3.put(self.bucket + "/copy", b"", x_amz_copy_source=source))
                 self.assertEqual(copy.headers["x-amz-copy-source-version-id"], version)
-                self.has(self.bucket + "/copy", body, {"x-amz-version-id": copy.headers["x-amz-version-id"]})
+                self.assert_object(self.bucket + "/copy", body, {"x-amz-version-id": copy.headers["x-amz-version-id"]})
         self.empty_while_listing()
 
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
@@ -244,7 +244,7 @@ class SeveralMasters(VersionTest):
         follower.argv += ["--s3", str(free_port())]
         follower.start()
         wait_for("the follower serves", lambda: endpoint_of(follower).put("/ready").status == 200)
-        self.enter(follower)
+        self.use_new_bucket(follower)
         self.versioning()
         version = self.put(self.bucket + "/k", b"v")
         deleted = self.expect(self.s3.delete(self.bucket + "/k"), 204).headers

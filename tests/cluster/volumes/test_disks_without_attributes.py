@@ -1,7 +1,7 @@
 """A disk without extended attributes accepts no lock, tag or ACL that a rebuild would lose.
 
 larder normally keeps those properties in the attributes of the object's file. A sidecar is a separate file
-that holds the properties that are set later. The inherited put(), retain() and is_locked() act on
+that holds the properties that are set later. The inherited put(), put_retention() and is_locked() act on
 self.object_key, in a bucket with object lock.
 """
 from locks import HOLD, LATE, MODE, UNTIL, LockTest
@@ -22,7 +22,7 @@ class WithoutAttributes(LockTest, BackupTest):
         self.start_volume_without_attributes(store)
         store.master = store.new_master()
         store.start_master()
-        self.enter(store.master)
+        self.use_new_bucket(store.master)
 
         # An upload cannot set a lock or a tag. A lock that is set afterwards is kept in a sidecar file.
         for fields in {MODE: "COMPLIANCE", UNTIL: LATE}, {HOLD: "ON"}, {"x-amz-tagging": "a=1"}:
@@ -30,7 +30,7 @@ class WithoutAttributes(LockTest, BackupTest):
             self.assertIn(b"extended attributes", answer.body)
         self.assertEqual(texts(self.ok(self.s3.get(self.bucket, versions="")), "Version/Key"), [])
         version = self.put()
-        self.ok(self.retain("COMPLIANCE", LATE, versionId=version))
+        self.ok(self.put_retention("COMPLIANCE", LATE, versionId=version))
 
         # An object can move to another such disk, even if the index has headers for it.
         self.expect(store.put("/typed", b"value", Content_Type="text/odd"), 201)

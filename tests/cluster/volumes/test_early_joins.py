@@ -2,7 +2,7 @@
 
 This "early join" writes to a temporary file. The final join, which self.join() requests, adopts that file if
 its list begins with exactly the same parts, and otherwise starts from the beginning. The tests send their
-requests straight to the volume server with self.ask().
+requests straight to the volume server with self.request_as_master().
 """
 import fcntl
 import glob
@@ -48,7 +48,7 @@ class EarlyJoinTest(VolumeTest):
         # The volume recognizes a part by its key, which has the object's name, the upload's ID and the part's
         # number.
         path = file_path("/admin/s3/p/bucket/%s\1%s/%05d" % (self._testMethodName, "0" * 32, number))
-        self.expect(self.ask("PUT", path, body=data), 201, 204)
+        self.expect(self.request_as_master("PUT", path, body=data), 201, 204)
         return md5(data), path
 
     def temporary_files(self):
@@ -72,7 +72,7 @@ class EarlyJoinTest(VolumeTest):
         self.expect(self.join(parts, path), 201)
         self.assertEqual(os.path.samestat(os.fstat(early), os.stat(self.volume.dir + path)), adopted)
         self.expect_content(path, b"".join(data))
-        self.assertEqual(self.expect(self.compute(path), 200).headers["content-md5"], md5(b"".join(data)))
+        self.assertEqual(self.expect(self.compute_md5(path), 200).headers["content-md5"], md5(b"".join(data)))
         self.wait_until_dropped()
 
     def wait_until_dropped(self):
@@ -107,7 +107,7 @@ class EarlyJoinTest(VolumeTest):
 
     def test_an_aborted_upload_drops_the_file(self):
         parts, _ = self.upload()
-        self.expect(self.ask("DELETE", parts[1][1]), 204)
+        self.expect(self.request_as_master("DELETE", parts[1][1]), 204)
         self.wait_until_dropped()
         self.expect(self.join(parts, self.path("joined")), 404)
 
@@ -117,7 +117,7 @@ class EarlyJoinTest(VolumeTest):
         first = self.put_part(1, PARTS[0])
         self.expect(self.join([first, second], self.path("joined")), 422)
         self.wait_until_dropped()
-        self.expect(self.ask("GET", self.path("joined")), 404)
+        self.expect(self.request_as_master("GET", self.path("joined")), 404)
 
     def test_an_idle_file_is_dropped(self):
         parts, early = self.upload()

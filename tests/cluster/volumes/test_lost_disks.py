@@ -55,9 +55,9 @@ class ReplacedTest(ClusterTest):
         cluster.master.kill()
         replace_disk(cluster.volumes[0], "sv00")
         cluster.volumes[0].start()
-        self.assertTrue(replicas.short(cluster, objects))
+        self.assertTrue(replicas.under_replicated(cluster, objects))
         cluster.start_master()
-        wait_for("the disk is refilled", lambda: not replicas.short(cluster, objects), every=0.1)
+        wait_for("the disk is refilled", lambda: not replicas.under_replicated(cluster, objects), every=0.1)
         self.assertIn("disk=sv00 event=disk-replaced", cluster.master.log_text())
 
     @races  # The commands must wait for the repair themselves.
@@ -71,14 +71,14 @@ class ReplacedTest(ClusterTest):
         shutil.rmtree(cluster.path("index"))
         replace_disk(cluster.volumes[0], "sv00")
         cluster.volumes[0].start()
-        self.assertTrue(replicas.short(cluster, objects))
+        self.assertTrue(replicas.under_replicated(cluster, objects))
 
         # The restored index notices the new disk, and refills it.
         cluster.run_larder("restore", cluster.path("backup"), "--db", cluster.path("index"), master=False)
         cluster.master.start()
         cluster.run_larder("verify", "--repair")
         cluster.run_larder("repair", "--wait")
-        replicas.confirm(cluster, objects)
+        replicas.assert_healthy(cluster, objects)
 
     def test_replicas_count_as_missing_until_they_are_copied(self):
         """The new disk is too full to take them, so the count can be compared with the files."""
@@ -91,7 +91,7 @@ class ReplacedTest(ClusterTest):
         replace_disk(volume, "sv01")
         volume.argv += ["--reserve", "1000TiB"]
         volume.start()
-        missing = len(replicas.short(cluster, objects))
+        missing = len(replicas.under_replicated(cluster, objects))
         wait_for_log(cluster.master, "event=disk-replaced")
         cluster.run_larder("repair", "--wait", "--patience", "1s", exit_status=1)
         wait_for_under_replicated(cluster, missing)
@@ -105,7 +105,7 @@ class ReplacedTest(ClusterTest):
         wait_for_under_replicated(cluster, missing)
         self.assertEqual(replicas.metric(cluster.master, "larder_keys_below"), missing)
         with Console(cluster) as console:
-            console.shows("%d of %d objects have fewer than 3 available replicas" % (missing, len(objects)))
+            console.wait_for_text("%d of %d objects have fewer than 3 available replicas" % (missing, len(objects)))
             self.assertNotIn("is safe", console.text())
 
         # The repair finishes once the disk has space.
@@ -114,7 +114,7 @@ class ReplacedTest(ClusterTest):
         with racing():  # The command must wait for the repair itself.
             volume.start()
         cluster.run_larder("repair", "--wait")
-        replicas.confirm(cluster, objects)
+        replicas.assert_healthy(cluster, objects)
 
     def test_objects_that_lost_their_only_replica(self):
         cluster = self.new_cluster(volumes=1, subvolumes=2)
@@ -122,7 +122,7 @@ class ReplacedTest(ClusterTest):
         wait_for_under_replicated(cluster, 0)
         replace_disk(cluster.volumes[0], "sv01")
         cluster.volumes[0].start()
-        lost = len(replicas.short(cluster, objects))
+        lost = len(replicas.under_replicated(cluster, objects))
         # "copies" has the numbers of keys with no replica and with one.
         self.assertEqual(wait_for_under_replicated(cluster, lost)["copies"], [lost, len(objects) - lost])
         self.assertIn("lost with a disk", cluster.run_larder("status", exit_status=1).stdout)
@@ -134,7 +134,7 @@ class ReplacedTest(ClusterTest):
         shutil.rmtree(cluster.volumes[0].dir)
         cluster.volumes[0].start()
         wait_for("the other volumes have all replicas",
-                 lambda: not replicas.short(cluster, objects), every=0.1)
+                 lambda: not replicas.under_replicated(cluster, objects), every=0.1)
 
 
 class ReplacedWithShardsTest(ShardsTest):
@@ -151,8 +151,8 @@ class ReplacedWithShardsTest(ShardsTest):
         # The first shard repairs its own keys, but the store is not yet healthy.
         own = set(cluster.own_keys(cluster.master))
         wait_for("the first shard has copied its replicas",
-                 lambda: not own & set(replicas.short(cluster, objects)), every=0.1)
-        self.assertTrue(replicas.short(cluster, objects))
+                 lambda: not own & set(replicas.under_replicated(cluster, objects)), every=0.1)
+        self.assertTrue(replicas.under_replicated(cluster, objects))
         cluster.run_larder("status", exit_status=1)
 
         # The second shard repairs the rest after its restart.
@@ -160,7 +160,7 @@ class ReplacedWithShardsTest(ShardsTest):
             second.start()
         cluster.wait_connected()
         cluster.run_larder("repair", "--wait")
-        replicas.confirm(cluster, objects)
+        replicas.assert_healthy(cluster, objects)
 
 
 class ReplacedWithMastersTest(MastersTest):
@@ -175,7 +175,7 @@ class ReplacedWithMastersTest(MastersTest):
         replace_disk(volume, "sv01")
         volume.argv += ["--reserve", "1000TiB"]
         volume.start()
-        missing = len(replicas.short(cluster, objects))
+        missing = len(replicas.under_replicated(cluster, objects))
         for master in (leader, follower):
             wait_for("%s counts the missing replicas" % master.name,
                      lambda master=master: replicas.metric(master, "larder_keys_below") == missing, every=0.1)
@@ -194,7 +194,7 @@ class ReplacedWithMastersTest(MastersTest):
 
         # The new leader refills it.
         cluster.run_larder("repair", "--wait")
-        self.assertEqual(replicas.short(cluster, objects), [])
+        self.assertEqual(replicas.under_replicated(cluster, objects), [])
 
         def is_healthy_at(master):
             return cluster.run_larder("status", "-m", master.url, exit_status=ANY).exit_status == 0
@@ -214,9 +214,9 @@ class ReplacedWithMastersTest(MastersTest):
         leader.stop()
         replace_disk(cluster.volumes[0], "sv01")
         cluster.volumes[0].start()
-        self.assertTrue(replicas.short(cluster, objects))
+        self.assertTrue(replicas.under_replicated(cluster, objects))
         follower.start()
-        wait_for("the disk is refilled", lambda: not replicas.short(cluster, objects), every=0.1)
+        wait_for("the disk is refilled", lambda: not replicas.under_replicated(cluster, objects), every=0.1)
         self.assertIn("disk=sv01 event=disk-replaced", follower.log_text())
 
 
@@ -282,7 +282,7 @@ class DownTest(ClusterTest):
 
         # The repair and the status count the missing replicas, and advise giving up only the disk.
         os.rename(volume.dir + "/sv01", cluster.path("failed"))
-        missing = len(replicas.short(cluster, objects))
+        missing = len(replicas.under_replicated(cluster, objects))
         wait_for_under_replicated(cluster, missing)
         sentence = "%d of %d objects have fewer than 3 available replicas" % (missing, len(objects))
         repair = cluster.run_larder("repair", "--wait", exit_status=1)

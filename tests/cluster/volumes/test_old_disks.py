@@ -28,7 +28,7 @@ class OlderCopyTest(ClusterTest):
         """Replaces the disk with its copy, and checks that replicas are now missing."""
         shutil.rmtree(self.volume.dir + disk)
         shutil.move(self.cluster.path("copy"), self.volume.dir + disk)
-        self.assertTrue(replicas.short(self.cluster, self.objects))
+        self.assertTrue(replicas.under_replicated(self.cluster, self.objects))
 
     def restart_and_write(self):
         """Starts the volume, adds objects, and waits until the master has recorded the new stamps."""
@@ -49,7 +49,7 @@ class OlderCopyTest(ClusterTest):
         self.volume.kill()
         self.put_back("/sv01")
         self.volume.start()
-        wait_for("the disk is refilled", lambda: not replicas.short(self.cluster, self.objects), every=0.1)
+        wait_for("the disk is refilled", lambda: not replicas.under_replicated(self.cluster, self.objects), every=0.1)
 
         log = self.cluster.master.log_text()
         self.assertIn("disk=sv01 event=disk-replaced", log)
@@ -68,7 +68,7 @@ class OlderCopyTest(ClusterTest):
         with racing():  # The command must wait for the repair itself.
             self.cluster.start_master()
         self.cluster.run_larder("repair", "--wait")
-        replicas.confirm(self.cluster, self.objects)
+        replicas.assert_healthy(self.cluster, self.objects)
 
     def test_writes_raise_the_stamp_and_a_crash_is_no_rollback(self):
         replicas.wait_recorded(self.cluster, [self.cluster.master])

@@ -16,7 +16,7 @@ INFO = "user.larder.info"
 
 class PackedAttribute(RebuildTest):
     def test_copies_moves_and_restored_attributes(self):
-        store = self.store(volumes=1)
+        store = self.start_s3_store(volumes=1)
         objects = {}
         for size in (5, 100000):  # The target fetches a large object directly from the source.
             value = b"x" * size

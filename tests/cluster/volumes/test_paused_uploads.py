@@ -17,7 +17,7 @@ HALF = b"x" * 100000
 class PausedUploads(S3Test):
     def setUp(self):
         super().setUp()
-        self.cluster = self.store(volumes=3, replicas=2)
+        self.cluster = self.start_s3_store(volumes=3, replicas=2)
         self.key = self.bucket + "/paused"
 
     def locked_keys(self):
@@ -57,7 +57,7 @@ class PausedUploads(S3Test):
         self.ok(self.s3.put(self.key, b"other"))
         self.expect(connection.send(HALF).answer(), 412)
         self.cluster.wait_idle()
-        self.has(self.key, b"other")
+        self.assert_object(self.key, b"other")
 
     def test_another_upload_has_locked_the_key(self):
         connection = self.pause()
@@ -68,7 +68,7 @@ class PausedUploads(S3Test):
             time.sleep(1)  # If the master needs longer to notice, this only repeats the first test.
             self.expect(other.send(b"other").answer(), 201)
         self.cluster.wait_idle()
-        self.has(self.key, b"other")
+        self.assert_object(self.key, b"other")
 
 
 if __name__ == "__main__":

@@ -31,22 +31,22 @@ class Deposits(VolumeTest):
         return " ".join(owner.split()[1:3])
 
     def deposit(self, body=None, name=None):
-        return self.ask("POST", self.file, {"Larder-Deposit": name or self.name, "Larder-Trailer": "md5"},
-                        body or BODY + trailer(BODY))
+        return self.request_as_master("POST", self.file, {"Larder-Deposit": name or self.name, "Larder-Trailer": "md5"},
+                                      body or BODY + trailer(BODY))
 
     def adopt(self, headers=None, disk=""):
-        return self.ask("POST", disk + self.file,
-                        {"Larder-Adopt": self.name, "Larder-Turn": self.epoch(), **(headers or {})}, b"")
+        return self.request_as_master("POST", disk + self.file,
+                                      {"Larder-Adopt": self.name, "Larder-Turn": self.epoch(), **(headers or {})}, b"")
 
     def assert_nothing_is_left(self):
         self.expect(self.adopt(), 404)
-        self.expect(self.ask("GET", self.file), 404)
+        self.expect(self.request_as_master("GET", self.file), 404)
         wait_for("no temporary file is left", lambda: not temporary_files([self.volume]))
         self.assertEqual(count([self.volume]), 0)  # The metrics count no waiting deposit.
 
     def test_adoption(self):
         self.assertEqual(self.expect(self.deposit(), 200).headers["content-md5"], md5(BODY))
-        self.expect(self.ask("GET", self.file), 404)
+        self.expect(self.request_as_master("GET", self.file), 404)
 
         # An adoption needs the right name and the right disk.
         self.expect(self.adopt({"Larder-Adopt": "0" * 32}), 404)
@@ -56,7 +56,7 @@ class Deposits(VolumeTest):
         fields = {"content-type": "text/odd", "x-amz-meta-a": "b"}
         self.expect(self.adopt({**fields, "Larder-Time": "1500000000000"}), 201)
         self.expect(self.adopt(), 404)
-        self.expect(self.ask("POST", self.file, {"Larder-Discard": self.name}), 202)
+        self.expect(self.request_as_master("POST", self.file, {"Larder-Discard": self.name}), 202)
         headers = self.expect_content(self.file, BODY).headers
         self.assertEqual(headers, {**headers, **fields, "content-md5": md5(BODY)})
         self.assertEqual(os.stat(self.volume.dir + self.file).st_mtime, 1500000000)
@@ -68,7 +68,7 @@ class Deposits(VolumeTest):
         self.cluster.start_master()  # This begins a new epoch.
 
         self.expect(self.adopt({"Larder-Turn": old}), 503)
-        self.expect(self.ask("GET", self.file), 404)
+        self.expect(self.request_as_master("GET", self.file), 404)
         self.expect(self.adopt(), 201)
         self.expect_content(self.file, BODY)
 
@@ -81,14 +81,14 @@ class Deposits(VolumeTest):
     def test_malformed_deposits(self):
         # The trailer is invalid, then it is missing, and then the name is not 32 hexadecimal digits.
         self.expect(self.deposit(BODY + b"0" * 72), 422)
-        self.expect(self.ask("POST", self.file, {"Larder-Deposit": self.name}, BODY), 400)
+        self.expect(self.request_as_master("POST", self.file, {"Larder-Deposit": self.name}, BODY), 400)
         for name in self.name[1:], self.name + "0", "G" * 32:
             self.expect(self.deposit(name=name), 400)
         self.assert_nothing_is_left()
 
     def test_discarding(self):
         self.expect(self.deposit(), 200)
-        self.expect(self.ask("POST", self.file, {"Larder-Discard": self.name}), 202)
+        self.expect(self.request_as_master("POST", self.file, {"Larder-Discard": self.name}), 202)
         self.assert_nothing_is_left()
 
     def test_restarts(self):

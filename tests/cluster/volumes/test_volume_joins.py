@@ -4,10 +4,10 @@ A volume keeps a checksum for each block of a file, and the "digest" is a hash o
 concatenates the parts of a multipart upload. It may leave the MD5 "pending", and the digest then identifies
 the content.
 
-The tests send their requests straight to the volume server with ask(). put() stores a file with the header
+The tests send their requests straight to the volume server with request_as_master(). put() stores a file with the header
 x-amz-meta-from. copy() takes the source, its MD5 or "-" for an unknown one, and the target. It sends
-x-amz-meta-to and the type text/plain, and each keyword becomes a header Larder-Copy-NAME. pending() joins
-PARTS into DATA, and returns the path and the digest. compute() asks for a pending MD5. recomputations()
+x-amz-meta-to and the type text/plain, and each keyword becomes a header Larder-Copy-NAME. put_with_pending_md5() joins
+PARTS into DATA, and returns the path and the digest. compute_md5() asks for a pending MD5. recomputations()
 counts how often the server has had to compute a file's checksums again.
 
 The status 422 means that the content is corrupt, or does not have the given MD5 or digest.
@@ -87,7 +87,7 @@ class CopyTest(SharedVolumeTest):
         self.expect(self.copy(self.path("none"), md5(DATA), target), 404)
         self.expect(self.copy(self.put("source", b"text"), md5(DATA), target), 422)
         self.expect(self.copy("/.larder/id", "-", target), 400)  # The volume's own files are no objects.
-        self.expect(self.ask("HEAD", target), 404)
+        self.expect(self.request_as_master("HEAD", target), 404)
 
     def test_a_source_without_checksums(self):
         source = self.put("source", DATA)
@@ -105,33 +105,33 @@ class CopyTest(SharedVolumeTest):
             # A file system that shares blocks makes the copy without reading the source.
             if self.expect(self.copy(source, md5(data), target), 422, 201).status == 422:
                 self.expect_quarantine(source)
-            self.expect(self.ask("GET", target), 404)
+            self.expect(self.request_as_master("GET", target), 404)
 
 
 class LateMd5Test(SharedVolumeTest):
     def test_a_pending_object_is_read_listed_and_completed(self):
         before = self.recomputations()
-        path, digest = self.pending()
+        path, digest = self.put_with_pending_md5()
 
         # GET and the listing report the MD5 as pending, and do not compute it.
         headers = self.expect_content(path, DATA).headers
         self.assertEqual([headers.get(name) for name in ("larder-md5", "larder-digest", "larder-verified",
                                                          "content-md5")], ["pending", digest, "blocks", None])
-        listing = json.loads(self.expect(self.ask("GET", os.path.dirname(path) + "/?meta"), 200).body)
+        listing = json.loads(self.expect(self.request_as_master("GET", os.path.dirname(path) + "/?meta"), 200).body)
         entry, = [entry for entry in listing if entry["name"] == os.path.basename(path)]
         self.assertEqual((entry["pending"], entry["digest"], entry.get("md5")), (True, digest, None))
         self.assertEqual(self.recomputations(), before)
 
         # Concurrent requests for the MD5 all get it.
         with ThreadPoolExecutor(4) as pool:
-            for response in pool.map(self.compute, [path] * 4):
+            for response in pool.map(self.compute_md5, [path] * 4):
                 self.expect(response, 200)
                 self.assertEqual(response.headers["content-md5"], md5(DATA))
                 self.assertEqual(response.headers["larder-digest"], digest)
 
         # The MD5 is now stored, and is not computed again.
         before = self.recomputations()
-        self.assertEqual(self.expect(self.compute(path), 200).headers["content-md5"], md5(DATA))
+        self.assertEqual(self.expect(self.compute_md5(path), 200).headers["content-md5"], md5(DATA))
         headers = self.expect_content(path, DATA).headers
         self.assertEqual((headers["content-md5"], headers.get("larder-md5")), (md5(DATA), None))
         self.assertEqual(self.recomputations(), before)
@@ -141,7 +141,7 @@ class LateMd5Test(SharedVolumeTest):
             self.expect_content(self.path("part%d" % number), data)
 
     def test_the_md5_of_another_replica_is_stored_without_hashing(self):
-        path, digest = self.pending()
+        path, digest = self.put_with_pending_md5()
         before = self.recomputations()
         # The rows have no digest, an invalid MD5, a wrong digest, the right pair, the same pair again in
         # upper case, and an MD5 that contradicts the stored one.
@@ -151,10 +151,10 @@ class LateMd5Test(SharedVolumeTest):
                                 ({"Larder-MD5": md5(DATA), "Larder-Digest": digest}, 200),
                                 ({"Larder-MD5": md5(DATA).upper(), "Larder-Digest": digest}, 200),
                                 ({"Larder-MD5": md5(b"other"), "Larder-Digest": digest}, 422)):
-            self.expect(self.ask("POST", path, headers), status)
+            self.expect(self.request_as_master("POST", path, headers), status)
         self.assertEqual(self.expect_content(path, DATA).headers["content-md5"], md5(DATA))
         self.assertEqual(self.recomputations(), before)
-        self.expect(self.compute(self.path("none")), 404)
+        self.expect(self.compute_md5(self.path("none")), 404)
 
     def test_joins_that_have_an_md5_at_once(self):
         parts, target = self.put_parts(), self.path("joined")
@@ -169,14 +169,14 @@ class LateMd5Test(SharedVolumeTest):
         self.assertEqual(headers["larder-digest"], digest)
 
     def test_a_copy_of_a_pending_object_has_an_md5(self):
-        path, _ = self.pending()
+        path, _ = self.put_with_pending_md5()
         for checksum in ("-", md5(DATA)):
             response = self.expect(self.copy(path, checksum, self.path("copy")), 201, 204)
             self.assertEqual(response.headers["content-md5"], md5(DATA))
 
     def test_a_range_is_not_fetched_from_a_source_that_may_be_another_object(self):
         """The source has no MD5 to compare with. 502 means that the source cannot supply the object."""
-        url = self.volume.url + self.pending()[0]
+        url = self.volume.url + self.put_with_pending_md5()[0]
         self.expect(self.copy(url, md5(b"other"), self.path("copy"), Range="1-2", Headers="request"), 502)
 
     def test_a_corrupt_part_is_refused(self):
@@ -186,33 +186,33 @@ class LateMd5Test(SharedVolumeTest):
         self.expect_quarantine(parts[1][1])
 
     def test_a_corrupt_object_gets_no_md5(self):
-        path, _ = self.pending()
+        path, _ = self.put_with_pending_md5()
         flip_in_file(self.volume.dir + path, 4 * MIB)
-        self.expect(self.compute(path), 422)
+        self.expect(self.compute_md5(path), 422)
         self.expect_quarantine(path)
 
     def test_lost_checksums_are_recomputed(self):
-        path, _ = self.pending()
+        path, _ = self.put_with_pending_md5()
         self.forget_checksums()
         self.expect_content(path, DATA)
         # Without block checksums, even a read of the first bytes checks the whole file.
         self.forget_checksums()
         flip_in_file(self.volume.dir + path, 4 * MIB)
-        self.expect(self.ask("GET", path, {"Range": "bytes=0-9"}), 404)
+        self.expect(self.request_as_master("GET", path, {"Range": "bytes=0-9"}), 404)
         self.expect_quarantine(path)
 
     def test_an_object_without_attributes_is_still_verified(self):
-        path, _ = self.pending()
+        path, _ = self.put_with_pending_md5()
         for name in os.listxattr(self.volume.dir + path):
             os.removexattr(self.volume.dir + path, name)
         self.expect_content(path, DATA)
-        self.expect(self.compute(path), 409)  # The file has neither an MD5 nor a digest.
+        self.expect(self.compute_md5(path), 409)  # The file has neither an MD5 nor a digest.
         flip_in_file(self.volume.dir + path, 5)
-        self.expect(self.ask("GET", path), 404)
+        self.expect(self.request_as_master("GET", path), 404)
 
     def test_the_scrub_completes_the_md5(self):
-        path, _ = self.pending()
-        self.expect(self.ask("POST", "/admin/scrub"), 200, 202)
+        path, _ = self.put_with_pending_md5()
+        self.expect(self.request_as_master("POST", "/admin/scrub"), 200, 202)
         wait_for("the object has its MD5",
-                 lambda: self.ask("HEAD", path).headers.get("content-md5") == md5(DATA))
+                 lambda: self.request_as_master("HEAD", path).headers.get("content-md5") == md5(DATA))
         self.expect_content(path, DATA)

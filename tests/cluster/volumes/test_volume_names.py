@@ -103,7 +103,7 @@ class NamesTest(ClusterTest):
         cluster.wait_idle()
         dead.kill()
         with Console(cluster) as console:
-            console.shows("5 objects had too few replicas")
+            console.wait_for_text("5 objects had too few replicas")
             self.assertNotIn("No object is waiting", console.text())
 
         # The directory has the same effect as the address.

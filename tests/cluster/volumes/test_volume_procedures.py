@@ -68,8 +68,8 @@ class ProceduresTest(ClusterTest):
             status = self.cluster.run_larder("status", exit_status=ANY)
         self.assertEqual(status.exit_status, 0, output + status.stdout)
         self.assertRegex(status.stdout, "(?m)^ready$")
-        replicas.confirm(self.cluster, self.objects,
-                         [volume for volume in self.cluster.volumes if volume is not leaving])
+        replicas.assert_healthy(self.cluster, self.objects,
+                                [volume for volume in self.cluster.volumes if volume is not leaving])
         return status.stdout
 
     def current_status(self):
@@ -101,7 +101,7 @@ class ProceduresTest(ClusterTest):
     def test_replace_a_failed_disk(self):
         cluster, volume = self.filled_store()
         os.rename(volume.dir + "/sv01", cluster.path("failed"))  # The volume may still be writing there.
-        self.assertTrue(replicas.short(cluster, self.objects))
+        self.assertTrue(replicas.under_replicated(cluster, self.objects))
         os.mkdir(volume.dir + "/sv01")
 
         # This test has no device. Only clients/manual/test_services.py formats and mounts one.

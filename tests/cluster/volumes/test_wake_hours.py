@@ -37,7 +37,7 @@ class Hours(ClusterTest):
         self.clock = Clock(self.enterContext(tempfile.TemporaryDirectory()) + "/clock")
         store = self.new_cluster(volumes=1, subvolumes=1, start=False, master_options=master_options,
                                  volume_options=["--scrub-days=30", hours()])
-        self.clock.govern(*store.servers())
+        self.clock.apply_to(*store.servers())
         store.volumes[0].start()
         store.start_master()
         self.scrub_report = lambda: store.admin("/admin/scrub", store.volumes[0])

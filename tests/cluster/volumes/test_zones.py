@@ -231,11 +231,11 @@ class MultipartZones(S3Test):
                         for text in ("--zone a --weight 100", "--zone a --weight 100", "--zone b")])
         store.master = store.new_master()
         store.start_master()
-        self.enter(store.master)
+        self.use_new_bucket(store.master)
 
         key = self.bucket + "/joined"
         self.put_in_parts(key, [PART, b"the end"])
-        self.has(key, PART + b"the end")
+        self.assert_object(key, PART + b"the end")
         record = store.record(key)
         self.assertEqual(record["volumes"], record["wanted"])
         self.assertIn(store.volumes[2].address, record["volumes"])

@@ -34,10 +34,10 @@ class PagesTest(ClusterTest):
         self.console = self.enterContext(Console(self.cluster))
 
     def test_one_replica_is_not_called_safe(self):
-        self.console.shows(self.cluster.volumes[0].address + " up")
+        self.console.wait_for_text(self.cluster.volumes[0].address + " up")
         self.assertNotIn("is safe", self.console.text())
         self.assertRegex(self.console.text(), "larder server with another directory.*--replicas 3")
-        self.console.shows("Survives: no failure: there is only one replica.")
+        self.console.wait_for_text("Survives: no failure: there is only one replica.")
         self.expect(fetch("HEAD", self.console.url + "/"), 200)
 
     def test_any_key_is_listed_and_downloaded(self):
@@ -156,7 +156,7 @@ class CodedSpaceTest(ClusterTest):
         """Returns what the overview of three volumes says about free space, and the sizes in that text."""
         cluster = self.new_cluster(volumes=3, subvolumes=1, master_options=["--erasure", code])
         with Console(cluster) as console:
-            console.shows("with 3 replicas")
+            console.wait_for_text("with 3 replicas")
             text = re.search("Room for more data(.*)", console.text())[1]
         return text, [float(number) * 1024 ** "KMGTP".index(unit)
                       for number, unit in re.findall(r"([\d.]+)\s([KMGTP])iB", text)]
@@ -180,12 +180,12 @@ class StoreTest(ClusterTest):
         console = self.enterContext(Console(cluster))
 
         # A scrub of an empty store does not count as a check, and two replicas do not count as safe.
-        console.shows("Store your first object")
+        console.wait_for_text("Store your first object")
         self.expect(console.post("/scrub"), 303)
-        console.shows("and read no objects")
+        console.wait_for_text("and read no objects")
         for number in range(5):
             self.expect(cluster.put(f"/k{number}", "x"), 201)
-        console.shows("a failed disk can lose data")
+        console.wait_for_text("a failed disk can lose data")
         self.assertNotIn("is safe", console.text())
         self.assertNotRegex(console.text(), "Objects last checked|0 corrupt")
 
@@ -193,29 +193,29 @@ class StoreTest(ClusterTest):
         self.expect(console.post("/scrub"), 303)
         wait_for("a volume has read all",
                  lambda: cluster.admin("/admin/scrub", cluster.volumes[1])["values"] == 5)
-        console.shows("Objects last checked")
+        console.wait_for_text("Objects last checked")
 
         # A drain shows its progress and the next command, and can be stopped.
         name = cluster.volumes[0].address
         self.expect(console.post("/drain", volume="127.0.0.1:%d" % free_port()), 404)
         self.expect(console.post("/drain", volume=name), 303)
-        console.shows("5 objects left on " + name)
+        console.wait_for_text("5 objects left on " + name)
         cluster.run_larder("add-volume", cluster.new_volume().address)
-        console.shows("larder remove-volume " + name)
+        console.wait_for_text("larder remove-volume " + name)
         zoned = cluster.new_volume(options=["--zone", "attic"])
         cluster.run_larder("add-volume", zoned.address)
-        console.shows(" zone attic up")
+        console.wait_for_text(" zone attic up")
         self.expect(console.post("/stop-drain", volume=name), 303)
-        console.shows(name + " up")
+        console.wait_for_text(name + " up")
 
         # The page reports a stopped volume and a stopped master, and recovers with the master.
         cluster.volumes[0].kill()
-        console.shows(name + " down")
-        console.shows("Start the volume server")
+        console.wait_for_text(name + " down")
+        console.wait_for_text("Start the volume server")
         cluster.master.stop()
-        console.shows("The master does not respond")
+        console.wait_for_text("The master does not respond")
         cluster.start_master()
-        console.shows("needs attention")
+        console.wait_for_text("needs attention")
 
     def test_replicas_on_separate_disks_are_called_safe(self):
         # This prefix mounts a tmpfs on the first volume's directory, which then counts as another disk.
@@ -230,12 +230,12 @@ class StoreTest(ClusterTest):
         self.expect(cluster.put("/k", "x"), 201)
         console = self.enterContext(Console(cluster))
 
-        console.shows("Your data is safe")
+        console.wait_for_text("Your data is safe")
 
         # This reports a nightly offsite copy that last succeeded 200,000 seconds ago.
         self.expect(fetch("POST", cluster.url + "/admin/offsite?name=usb&schedule=nightly&age=200000"), 200)
-        console.shows("The store works, but its offsite copy is overdue")
-        console.shows("usb (nightly) is overdue: it last succeeded 2 days ago")
+        console.wait_for_text("The store works, but its offsite copy is overdue")
+        console.wait_for_text("usb (nightly) is overdue: it last succeeded 2 days ago")
 
     def test_a_frozen_master_holds_up_nothing_else(self):
         cluster = self.new_cluster(volumes=1)
@@ -287,9 +287,9 @@ class StoreTest(ClusterTest):
 
         # The console says which of the CA and the credentials it lacks.
         with Console(cluster) as console:
-            console.shows("certificate")
+            console.wait_for_text("certificate")
         with Console(cluster, "--tls-ca", ca.cert) as console:
-            console.shows("The master denied access")
+            console.wait_for_text("The master denied access")
 
         # With both, it can download, but a scrub also needs the cluster secret.
         with Console(cluster, "--tls-ca", ca.cert, *keys) as console:
@@ -308,6 +308,6 @@ class SeveralMastersTest(MastersTest):
         writer = cluster.writer()
         follower = cluster.followers()[0]
         console = self.enterContext(Console(cluster, "-m", follower.url))
-        console.shows(" at " + writer.url)
+        console.wait_for_text(" at " + writer.url)
         writer.stop()
-        console.shows(" at " + follower.url)
+        console.wait_for_text(" at " + follower.url)

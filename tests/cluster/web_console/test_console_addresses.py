@@ -35,7 +35,7 @@ class AddressTest(S3Test):
                                               volume_options=cls.secret.options))
 
     def setUp(self):
-        self.enter(self.cluster.master, account=ROOT)
+        self.use_new_bucket(self.cluster.master, account=ROOT)
         self.key = self.bucket + "/k"
         self.ok(self.s3.put(self.key, b"v"))
 

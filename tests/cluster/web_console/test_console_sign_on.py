@@ -131,7 +131,7 @@ class SignOnTest(ClusterTest):
         cls.s3.put("/team/plan", b"text")
         cls.console = cls.enterClassContext(Console(cls.cluster, "--login", "--name", "store.test", *SECRET))
         await_tokens_accepted(cls.cluster.master, cls.issuer, "readonly")
-        cls.console.shows(BUTTON)
+        cls.console.wait_for_text(BUTTON)
 
     def setUp(self):
         self.become("ann", "readwrite")
@@ -463,7 +463,7 @@ class SignOnTest(ClusterTest):
         issuer = Issuer()
         issuer.close()
         console = self.enterContext(Console(self.new_cluster(**issuer_options(issuer)), "--login", *SECRET))
-        console.shows(BUTTON)
+        console.wait_for_text(BUTTON)
         self.assert_sign_in_refused(send(console, "POST", "/sign-in/start", {}), "cannot use the issuer", 502)
         self.expect(User(console, *ROOT).sign_in, 303)
 

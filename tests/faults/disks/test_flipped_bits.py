@@ -30,7 +30,7 @@ class FlippedBitsTest(S3Test):
     def setUp(self):
         self.seed = means.seed()
         self.rng = random.Random(self.seed)
-        self.cluster = self.store(volumes=3, volume_options=ON_ANY_EXT4)
+        self.cluster = self.start_s3_store(volumes=3, volume_options=ON_ANY_EXT4)
         # `aws` transfers an object of more than 8 MiB in ranges or parts.
         self.objects = {str(i): self.rng.randbytes(9 * MIB) for i in range(OBJECTS)}
 
@@ -97,7 +97,7 @@ class FlippedBitsTest(S3Test):
         these sizes, no part is written in place."""
         for name, data in self.objects.items():
             key, parts = "%s/joined/%s" % (self.bucket, name), [data[:5 * MIB + 1], data[5 * MIB + 1:]]
-            upload = self.upload(key, parts)
+            upload = self.begin_multipart(key, parts)
             paths = files_of(self.cluster, "/admin/s3/p" + self.bucket)
             for part, volume in zip(parts, self.rng.sample(self.cluster.volumes, 2)):
                 here = [p for p in paths if p.startswith(volume.dir + "/")]
@@ -105,7 +105,7 @@ class FlippedBitsTest(S3Test):
                 damage(path, self.rng, "flip")
 
             self.ok(self.s3.complete(key, upload, parts))
-            self.has(key, data)
+            self.assert_object(key, data)
             self.wait_no_uploads(self.cluster)
 
         self.expect_intact_replicas("joined")
@@ -115,7 +115,7 @@ class FlippedBitsTest(S3Test):
         """Two replicas may inherit a corrupt block, from a shared file on ext4 or from a part on XFS."""
         key, data = self.bucket + "/joined/0", self.objects["0"]
         self.objects, parts = {"0": data}, [data[:5 * MIB], data[5 * MIB:]]
-        upload = self.upload(key, parts)
+        upload = self.begin_multipart(key, parts)
         for volume in self.rng.sample(self.cluster.volumes, 2):
             shared = glob.glob(volume.dir + "/*/.larder/parts/*/data")
             own = [path for path in files_of(self.cluster, "/admin/s3/p")
@@ -123,7 +123,7 @@ class FlippedBitsTest(S3Test):
             damage((shared or own)[0], self.rng, "flip")
 
         self.ok(self.s3.complete(key, upload, parts))
-        self.has(key, data)
+        self.assert_object(key, data)
         self.wait_no_uploads(self.cluster)
         self.cluster.run_larder("scrub", "--wait")
         self.expect_intact_replicas("joined")

@@ -86,7 +86,7 @@ class SleepingDisks(FailoverTest):
         the index, and a slow one."""
         disks = self.new_disks(2)
         first, *others = machines = self.new_machines(3)
-        self.found(first, "--replicas", "3", "--erasure", "2+1")
+        self.found_store(first, "--replicas", "3", "--erasure", "2+1")
         for machine, disk in zip(others, disks):
             self.join(machine, first, disk.path + "/larder", distant_hours())
         self.await_cluster(*machines)

@@ -64,4 +64,4 @@ class ConversionDisksTest(CodedSpaceTest):
         self.assertIn("less than a tenth", cluster.run_larder("rebalance", exit_status=1).stderr)
         for key in keys:
             self.assertEqual(labels_in_record(cluster, key), labels_of("2+1"))
-            self.reads(cluster, key, content(key))
+            self.assert_reads(cluster, key, content(key))

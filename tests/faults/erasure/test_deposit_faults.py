@@ -3,7 +3,7 @@
 A follower sends a large upload straight to the volume servers, which keep it as a temporary file: the
 deposit. When the leader commits the upload, each volume server adopts its deposit as the object's file.
 
-`self.s3` is a client of the follower, and use() finds out again which master that is. held() sends a PUT
+`self.s3` is a client of the follower, and use() finds out again which master that is. put_all_but_last_byte() sends a PUT
 without its last byte, and finish() completes it. deposit_only() returns once the deposits are complete, and
 leaves the leader paused. `with self.counting(...)` checks how many uploads are adopted or discarded.
 """
@@ -64,7 +64,7 @@ class Kills(DepositTest):
         self.verify()
         body = self.ok(self.at_leader().get(self.object_key)).body
         self.assertTrue(body in allowed, f"the object has {len(body)} bytes")
-        self.has(self.object_key, body)
+        self.assert_object(self.object_key, body)
         self.assertEqual(len(self.cluster.record(self.object_key)["volumes"]), 3)
 
     def test_the_follower(self):
@@ -102,8 +102,8 @@ class Kills(DepositTest):
 
     def test_the_follower_becomes_the_leader_during_the_body(self):
         self.begin()
-        with self.counting(adopted=1):
-            connection = self.held(self.object_key, BODY)
+        with self.expecting_deposits(adopted=1):
+            connection = self.put_all_but_last_byte(self.object_key, BODY)
             self.kill_master(self.leader)
             self.cluster.settle()
             self.ok(self.finish(connection))
@@ -138,8 +138,8 @@ class Delays(DepositTest):
         """The follower's upload stalls until another client has stored a newer object through the leader."""
         self.use(self.new_masters(volumes=1, master_options=["--voltimeout=100s"]))
         self.await_deposits()
-        with self.counting(discarded=1):
-            connection = self.held(self.object_key, BODY)
+        with self.expecting_deposits(discarded=1):
+            connection = self.put_all_but_last_byte(self.object_key, BODY)
             self.cluster.volumes[0].pause()
             connection.send(BODY[-1:])
             self.assertFalse(connection.closed(55))  # Clients give up after a minute.
@@ -148,21 +148,21 @@ class Delays(DepositTest):
             self.patiently(lambda: self.at_leader().put(self.object_key, b"newer"), 200)
             self.follower.resume()
             self.expect(connection.answer(), 503)
-        self.has(self.object_key, b"newer")
+        self.assert_object(self.object_key, b"newer")
 
     def test_a_client_that_gives_up_leaves_nothing(self):
         self.use(self.new_masters(volumes=1, master_options=["--voltimeout=100s"]))
         self.await_deposits()
         self.ok(self.s3.put(self.object_key, OLD))
-        with self.counting(discarded=1):
-            connection = self.held(self.object_key, BODY)
+        with self.expecting_deposits(discarded=1):
+            connection = self.put_all_but_last_byte(self.object_key, BODY)
             self.cluster.volumes[0].pause()
             connection.send(BODY[-1:])
             self.assertFalse(connection.closed(8))  # The client waits eight seconds in vain.
             connection.close()
             self.cluster.volumes[0].resume()
             wait_for("the deposit is discarded", lambda: count(self.cluster.volumes, "discarded"))
-        self.has(self.object_key, OLD)
+        self.assert_object(self.object_key, OLD)
 
 
 class Disks(DepositTest):
@@ -181,7 +181,7 @@ class Disks(DepositTest):
         servers = self.cluster.volumes + self.cluster.masters
         for body in BODY, PART[:2 * MIB + 1]:  # Only the first goes through the page cache.
             self.await_deposits()
-            with self.counting(adopted=1):
+            with self.expecting_deposits(adopted=1):
                 self.ok(self.s3.put(self.object_key, body, {"x-amz-meta-a": "b"}))
             for server in servers:
                 server.asked = True  # Its end is not a crash.
@@ -190,7 +190,7 @@ class Disks(DepositTest):
                 self.cluster.end_lease(master)
             start_together(servers)
             self.verify()
-            self.has(self.object_key, body, {"x-amz-meta-a": "b"})
+            self.assert_object(self.object_key, body, {"x-amz-meta-a": "b"})
             self.use(self.cluster)
 
     def test_power_loss_on_ext4(self):
@@ -210,13 +210,13 @@ class Disks(DepositTest):
                                disk.f_bavail * disk.f_frsize - reserve - reserve // 64 - len(PART))
 
         # The deposit that fills the disk is still adopted.
-        connection = self.held(self.object_key, PART)
+        connection = self.put_all_but_last_byte(self.object_key, PART)
         wait_for("the leader sees a full disk",
                  lambda: '"full"' in json.dumps(self.cluster.admin("/admin/volumes")), every=0.1)
-        with self.counting(adopted=1):
+        with self.expecting_deposits(adopted=1):
             self.ok(self.finish(connection, PART))
-        self.has(self.object_key, PART)
+        self.assert_object(self.object_key, PART)
 
         # The next upload is refused.
-        with self.counting():
+        with self.expecting_deposits():
             self.expect(self.s3.put(self.bucket + "/more", PART), 507)

@@ -40,7 +40,7 @@ class FullConversionTest(CodedSpaceTest):
         self.restart_with(cluster, "--erasure", "4+2", "--erasure-pause", "100ms", ready=False)
         for key in reversed(keys):
             wait_labels(cluster, key, labels_of("4+2"))
-            self.reads(cluster, key, content(key, SIZE))
+            self.assert_reads(cluster, key, content(key, SIZE))
         self.assertGreater(min(map(free_space, cluster.volumes)), 2 * RESERVE)
 
     def test_clients_do_not_hold_up_conversion_if_space_is_short(self):
@@ -73,7 +73,7 @@ class FullConversionTest(CodedSpaceTest):
         def upload():
             return self.s3.put(self.bucket + "/more", content(2, 2 * SIZE))
         wait_for("the upload gets 503", lambda: upload().status == 503, every=0.2)
-        self.refused(upload(), 503, "SlowDown")
+        self.assert_s3_error(upload(), 503, "SlowDown")
         trap.release()
         wait_labels(cluster, "/backlog", labels_of("2+1"))
         wait_for("the store is full for good", lambda: upload().status == 507, every=0.5)

@@ -36,7 +36,7 @@ class RepairSpaceTest(CodedSpaceTest):
         self.replace(cluster, small)
         for key, value in values.items():
             wait_labels(cluster, key, labels_of("2+1"))
-            self.reads(cluster, key, value)
+            self.assert_reads(cluster, key, value)
 
     def test_a_drain_does_not_use_the_reserve(self):
         cluster = self.small_store(16 * MIB)

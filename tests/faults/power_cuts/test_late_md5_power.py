@@ -21,7 +21,7 @@ class MasterPowerTest(EventTest):
         cluster.master.argv[cluster.master.argv.index("--db") + 1] = disks.place("index")
         start_together(cluster.volumes)
         cluster.start_master()
-        self.enter(cluster.master)
+        self.use_new_bucket(cluster.master)
         self.postpone_md5s(cluster)
         busy = self.keep_busy(cluster.master)  # With TEST_CODED=1, the upload postpones nothing.
         key = self.bucket + "/k"

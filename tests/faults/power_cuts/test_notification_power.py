@@ -25,7 +25,7 @@ class NotificationPowerTest(NotificationTest):
         cluster.master.argv[cluster.master.argv.index("--db") + 1] = disks.place("index")
         start_together(cluster.volumes)
         cluster.start_master()
-        self.enter(cluster.master)
+        self.use_new_bucket(cluster.master)
         self.notify(rule("app"))
 
         writers = Writers(self, [cluster.master], seed)

@@ -18,7 +18,7 @@ import shutil
 
 import means  # noqa: F401  The import makes the harness available, so it comes first.
 from command_runner import run_command
-from corruption import flip_in_file, strip
+from corruption import flip_in_file, remove_attributes
 from harness import Raw, file_path, md5, start_together
 from placed_parts import MIB, SIZE, abandoned, claims_of, content, uploads_on
 from power import disks_for
@@ -40,7 +40,7 @@ class InPlace(VolumeTest):
         self.volume = self.start_volume(self.new_cluster(volumes=1), directory)
 
     def put_part(self, number, data, generation=0):
-        self.expect(self.ask("PUT", part_path(number, generation), body=data), 201, 204)
+        self.expect(self.request_as_master("PUT", part_path(number, generation), body=data), 201, 204)
         return md5(data), part_path(number, generation)
 
     def upload(self):
@@ -75,7 +75,7 @@ class InPlace(VolumeTest):
 
     def delete_parts(self):
         for number in range(1, 5):
-            self.expect(self.ask("DELETE", part_path(number)), 204, 404)
+            self.expect(self.request_as_master("DELETE", part_path(number)), 204, 404)
         self.assertEqual(uploads_on(self.volume), [])
 
     def bytes_written(self):
@@ -84,12 +84,12 @@ class InPlace(VolumeTest):
 
     def test_late_parts_do_not_change_the_object(self):
         before = self.bytes_written()
-        parts = self.upload()
+        parts = self.begin_multipart()
         path = self.complete(parts, PARTS, is_taken=True)
         self.assertLess(self.bytes_written() - before, 1.15 * sum(map(len, PARTS)))  # Nothing was copied.
         self.complete(parts, PARTS, is_taken=False, name="again")
 
-        self.expect(self.ask("DELETE", part_path(2)), 204)
+        self.expect(self.request_as_master("DELETE", part_path(2)), 204)
         for number in 1, 2, 4:
             self.put_part(number, content(9))
         self.delete_parts()
@@ -97,7 +97,7 @@ class InPlace(VolumeTest):
         self.assertEqual(os.stat(self.volume.dir + path).st_nlink, 1)
 
     def test_a_part_in_progress_or_left_out_keeps_its_place(self):
-        parts = self.upload()
+        parts = self.begin_multipart()
         late = self.begin_part(4)
         self.complete(parts, PARTS, is_taken=False)
 
@@ -106,17 +106,17 @@ class InPlace(VolumeTest):
         self.expect_content(part_path(4), content(9))
 
     def test_only_a_replaced_part_is_copied(self):
-        parts = self.upload()
+        parts = self.begin_multipart()
         parts[1] = self.put_part(2, content(9))
         self.assertLess(self.space(), 7 * MIB)  # Only parts 1 and 3 still have their places.
         self.complete(parts, [PARTS[0], content(9), PARTS[2]], is_taken=True, later=False)
 
     def test_a_join_deletes_an_earlier_generation(self):
-        parts = self.upload()
+        parts = self.begin_multipart()
         parts[1] = self.put_part(2, content(9), generation=1)
 
         self.complete(parts, [PARTS[0], content(9), PARTS[2]], is_taken=True)
-        self.expect(self.ask("GET", part_path(2)), 404)
+        self.expect(self.request_as_master("GET", part_path(2)), 404)
         self.expect_content(parts[1][1], content(9))
 
     def test_a_join_keeps_a_later_generation(self):
@@ -138,23 +138,23 @@ class InPlace(VolumeTest):
 
         hanging.send(content(9)[3 * MIB:])
         self.expect(hanging.answer(), 409)
-        self.expect(self.ask("GET", part_path(2)), 404)
+        self.expect(self.request_as_master("GET", part_path(2)), 404)
         self.expect_content(path, b"".join(PARTS))
 
     def test_a_join_cancels_a_complete_deposit(self):
         parts = [self.put_part(1, PARTS[0])]
         headers = {"Larder-Deposit": "a" * 32, "Larder-Trailer": "md5"}
-        self.expect(self.ask("POST", part_path(2), headers, content(9) + trailer(content(9))), 200)
+        self.expect(self.request_as_master("POST", part_path(2), headers, content(9) + trailer(content(9))), 200)
         parts.append(self.put_part(2, PARTS[1], generation=1))
         path = self.complete(parts, PARTS[:2], is_taken=True)
 
-        self.expect(self.ask("POST", part_path(2, generation=2), {"Larder-Adopt": "a" * 32}, b""), 409)
+        self.expect(self.request_as_master("POST", part_path(2, generation=2), {"Larder-Adopt": "a" * 32}, b""), 409)
         self.expect_content(path, b"".join(PARTS[:2]))
 
     def test_later_parts_are_placed_after_a_part_is_repeated(self):
         parts = self.upload()[:2]
         for number in 2, 3:
-            self.expect(self.ask("DELETE", part_path(number)), 204)
+            self.expect(self.request_as_master("DELETE", part_path(number)), 204)
         self.volume.stop()
         self.volume.start()
 
@@ -168,7 +168,7 @@ class InPlace(VolumeTest):
     def test_a_refused_or_killed_part_frees_its_place(self):
         parts = [self.put_part(1, PARTS[0])]
         # Part 2 is refused for its wrong MD5, and part 3 is cut off by the kill.
-        self.expect(self.ask("PUT", part_path(2), {"Content-MD5": md5(b"")}, content(9)), 400, 422)
+        self.expect(self.request_as_master("PUT", part_path(2), {"Content-MD5": md5(b"")}, content(9)), 400, 422)
         self.begin_part(3)
         self.volume.kill()
         self.volume.start()
@@ -180,13 +180,13 @@ class InPlace(VolumeTest):
 
     def test_the_sweep_does_not_lock_an_intact_upload(self):
         """Otherwise, new parts would wait for the scrub's slow reads."""
-        self.upload()
+        self.begin_multipart()
         lock = os.open(uploads_on(self.volume)[0], os.O_RDONLY)
         self.addCleanup(os.close, lock)
         fcntl.flock(lock, fcntl.LOCK_EX)
 
-        self.expect(self.ask("POST", "/admin/scrub"), 200, 202)
-        wait_for("the round ends", lambda: not json.loads(self.ask("GET", "/admin/scrub").body)["running"])
+        self.expect(self.request_as_master("POST", "/admin/scrub"), 200, 202)
+        wait_for("the round ends", lambda: not json.loads(self.request_as_master("GET", "/admin/scrub").body)["running"])
 
     def test_the_sweep_removes_a_shared_file_without_claims(self):
         self.put_part(1, PARTS[0])
@@ -200,16 +200,16 @@ class InPlace(VolumeTest):
     def test_a_deposit_is_placed_until_it_is_discarded(self):
         def deposit(name, number, data):
             headers = {"Larder-Deposit": name * 32, "Larder-Trailer": "md5"}
-            self.expect(self.ask("POST", part_path(number), headers, data + trailer(data)), 200)
+            self.expect(self.request_as_master("POST", part_path(number), headers, data + trailer(data)), 200)
 
         parts = [self.put_part(1, PARTS[0])]
         deposit("a", 2, content(9))
-        self.expect(self.ask("POST", part_path(2), {"Larder-Discard": "a" * 32}), 202)
+        self.expect(self.request_as_master("POST", part_path(2), {"Larder-Discard": "a" * 32}), 202)
         wait_for("the place is free", lambda: not abandoned(self.volume) and self.space() < 6 * MIB)
 
         deposit("b", 2, PARTS[1])
         parts.append((md5(PARTS[1]), part_path(2, generation=7)))
-        self.expect(self.ask("POST", parts[1][1], {"Larder-Adopt": "b" * 32}, b""), 201)
+        self.expect(self.request_as_master("POST", parts[1][1], {"Larder-Adopt": "b" * 32}, b""), 201)
         self.assertEqual(len(claims_of(uploads_on(self.volume)[0])), 2)
         self.complete(parts, PARTS[:2], is_taken=True)
 
@@ -220,7 +220,7 @@ class InPlace(VolumeTest):
         wait_for("the shared file is gone", lambda: not uploads_on(self.volume))
 
     def test_a_copy_without_links_or_attributes_works(self):
-        parts = self.upload()
+        parts = self.begin_multipart()
         self.volume.stop()
         os.rename(self.volume.dir, self.volume.dir + ".old")
         run_command("cp", "-r", "--sparse=never", self.volume.dir + ".old", self.volume.dir)
@@ -231,14 +231,14 @@ class InPlace(VolumeTest):
         self.delete_parts()
 
     def test_a_stub_without_its_bytes_is_missing(self):
-        parts = self.upload()
-        strip(self.volume.dir + part_path(2))  # This removes the stub's extended attributes.
+        parts = self.begin_multipart()
+        remove_attributes(self.volume.dir + part_path(2))  # This removes the stub's extended attributes.
         shutil.rmtree(uploads_on(self.volume)[0])
         self.put_part(4, content(9))  # The new shared file has zeros in the old places.
 
         self.expect(self.join(parts[:1], self.path("joined")), 404)
         for _, path in parts:
-            self.expect(self.ask("GET", path, {"Larder-Check": "none"}), 404)
+            self.expect(self.request_as_master("GET", path, {"Larder-Check": "none"}), 404)
             self.expect_quarantine(path)
 
     def test_a_part_that_looks_like_a_stub_is_data(self):
@@ -250,22 +250,22 @@ class InPlace(VolumeTest):
 
     def test_a_corrupt_place_is_found_in_the_object(self):
         """The join inherits the checksums of the parts without reading them."""
-        parts, path = self.upload(), self.path("joined")
+        parts, path = self.begin_multipart(), self.path("joined")
         flip_in_file(self.shared_file(), SIZE)
         self.expect(self.join(parts, path), 201)
 
-        self.expect(self.ask("GET", path, {"Range": f"bytes={SIZE}-"}), 404)
+        self.expect(self.request_as_master("GET", path, {"Range": f"bytes={SIZE}-"}), 404)
         self.expect_quarantine(path)
         self.delete_parts()
 
     def test_a_quarantined_stub_can_be_salvaged(self):
         checksum, path = self.upload()[1]
         for _ in range(2):  # A second read of an ordinary file would use the verified cache.
-            response = self.expect(self.ask("GET", path, {"Range": "bytes=5-9"}), 206)
+            response = self.expect(self.request_as_master("GET", path, {"Range": "bytes=5-9"}), 206)
             self.assertEqual(response.body, PARTS[1][5:10])
 
         flip_in_file(self.shared_file(), SIZE)
-        self.expect(self.ask("GET", path), 404)
+        self.expect(self.request_as_master("GET", path), 404)
         self.expect_quarantine(path)
         self.begin_part(4)
         self.volume.kill()
@@ -273,7 +273,7 @@ class InPlace(VolumeTest):
         wait_for("the sweep has run", lambda: not abandoned(self.volume))
 
         # With ?salvage, the volume server serves the intact blocks of a quarantined file.
-        response = self.ask("GET", f"{path}?salvage={SIZE}&md5={checksum}", {"Range": "bytes=-9"})
+        response = self.request_as_master("GET", f"{path}?salvage={SIZE}&md5={checksum}", {"Range": "bytes=-9"})
         self.assertEqual(self.expect(response, 206).body, PARTS[1][-9:])
         self.delete_parts()
 
@@ -285,7 +285,7 @@ class WithoutJournal(VolumeTest):
         directory = disks.place("volume", megabytes=64, mkfs_options=["-O", "^has_journal"])
         self.volume = self.start_volume(self.new_cluster(volumes=1), directory)
 
-        self.expect(self.ask("PUT", part_path(1), body=PARTS[0]), 201)
+        self.expect(self.request_as_master("PUT", part_path(1), body=PARTS[0]), 201)
         self.assertEqual(uploads_on(self.volume), [])
 
 
@@ -305,8 +305,8 @@ class CloseToTheReserve(VolumeTest):
         """The parts with the numbers in `ordinary` replace a file, and therefore get no place."""
         for number, data in enumerate(self.DATA, 1):
             if number in ordinary:
-                self.expect(self.ask("PUT", part_path(number), body=b"first"), 201)
-            self.expect(self.ask("PUT", part_path(number), body=data), 201, 204)
+                self.expect(self.request_as_master("PUT", part_path(number), body=b"first"), 201)
+            self.expect(self.request_as_master("PUT", part_path(number), body=data), 201, 204)
         return [(md5(data), part_path(number)) for number, data in enumerate(self.DATA, 1)]
 
     def leave_above_reserve(self, size):
@@ -339,7 +339,7 @@ class CloseToTheReserve(VolumeTest):
     def test_a_moved_part_keeps_its_headers_and_time(self):
         parts = self.upload(ordinary=[2])
         headers = {"Content-Type": "text/plain", "x-amz-meta-kept": "yes", "Larder-Time": "1000000000000"}
-        self.expect(self.ask("PUT", part_path(2), headers, self.DATA[1]), 204)
+        self.expect(self.request_as_master("PUT", part_path(2), headers, self.DATA[1]), 204)
         self.leave_above_reserve(self.ENOUGH)
         self.complete(parts)
 
@@ -365,7 +365,7 @@ class NearlyFull(S3Test):
         run_command("fallocate", "-l", str(shutil.disk_usage(disk).free - 42 * MIB), disk + "/filler")
         start_together(cluster.volumes)
         cluster.start_master()
-        self.enter(cluster.master)
+        self.use_new_bucket(cluster.master)
         self.key, self.parts = self.bucket + "/large", [content(number) for number in range(5)] + [b"end"]
         return cluster
 
@@ -382,11 +382,11 @@ class NearlyFull(S3Test):
 
     def check_object(self, cluster):
         self.wait_no_uploads(cluster)
-        self.has(self.key, b"".join(self.parts))
+        self.assert_object(self.key, b"".join(self.parts))
 
     def test_ext4(self):
         cluster = self.start_store("ext4")
-        upload = self.upload(self.key, self.parts)
+        upload = self.begin_multipart(self.key, self.parts)
 
         # Without the first part, all others would have to move.
         response = self.s3.post(self.key, parts_document(enumerate(self.parts[1:], 2)), uploadId=upload)
@@ -399,7 +399,7 @@ class NearlyFull(S3Test):
 
     def test_xfs(self):
         cluster = self.start_store("xfs")
-        upload = self.upload(self.key, self.parts)
+        upload = self.begin_multipart(self.key, self.parts)
         self.wait_for_free_space(cluster)
 
         self.complete(upload)
@@ -408,17 +408,17 @@ class NearlyFull(S3Test):
     def test_a_part_is_resent_just_before_the_end(self):
         """The replaced part is still there, because of the long grace period."""
         self.start_store("ext4", "--grace=1h")
-        upload = self.upload(self.key, self.parts)
+        upload = self.begin_multipart(self.key, self.parts)
         self.parts[2] = content(9)
         self.send_part(upload, 3)
 
         self.complete(upload)
-        self.has(self.key, b"".join(self.parts))
+        self.assert_object(self.key, b"".join(self.parts))
 
     def test_a_first_attempt_still_hangs(self):
         cluster = self.start_store("ext4")
-        upload = self.upload(self.key, self.parts[:1])
-        hanging = self.held(self.key, content(9), uploadId=upload, partNumber=2)
+        upload = self.begin_multipart(self.key, self.parts[:1])
+        hanging = self.put_all_but_last_byte(self.key, content(9), uploadId=upload, partNumber=2)
         wait_for("the attempt has its place", lambda: abandoned(cluster.volumes[0]))
         for number in range(2, 7):
             self.send_part(upload, number)
@@ -429,7 +429,7 @@ class NearlyFull(S3Test):
 
     def test_every_part_is_resent(self):
         cluster = self.start_store("ext4")
-        upload = self.upload(self.key, self.parts)
+        upload = self.begin_multipart(self.key, self.parts)
         for number in range(1, 6):
             self.parts[number - 1] = content(number + 10)
             self.send_part(upload, number)

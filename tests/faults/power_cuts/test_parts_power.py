@@ -38,7 +38,7 @@ class PartsPower(VolumeTest):
         if method == "POST":
             response = self.join([(md5(data), part) for part, data in self.parts.items()], path)
         else:
-            response = self.ask(method, path, body=self.parts[path] if method == "PUT" else None)
+            response = self.request_as_master(method, path, body=self.parts[path] if method == "PUT" else None)
 
         if response.status in (201, 204):
             self.allowed[path] = (404,) if method == "DELETE" else (200,)
@@ -107,7 +107,7 @@ class PartsPower(VolumeTest):
 
     def store_as_ordinary_file(self, path):
         """A part that replaces a file gets no place."""
-        self.expect(self.ask("PUT", path, body=b"first"), 201)
+        self.expect(self.request_as_master("PUT", path, body=b"first"), 201)
         self.send_when_space_is_free("PUT", path)
 
     def test_ext4(self):

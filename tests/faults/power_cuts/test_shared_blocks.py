@@ -1,7 +1,7 @@
 """Joins and copies share blocks on XFS, and a pending MD5 survives a power loss on ext4 and XFS.
 
 The tests send the master's requests straight to a volume server. A join combines the parts of a multipart
-upload into one file. It leaves the file's MD5 pending, until compute() asks for it. Until then, a digest of
+upload into one file. It leaves the file's MD5 pending, until compute_md5() asks for it. Until then, a digest of
 the block checksums identifies the content.
 """
 import os
@@ -41,7 +41,7 @@ class SharedBlocksTest(VolumeTest):
         free, read = os.statvfs(self.disk.path).f_bfree, self.bytes_read()
         self.expect(self.join(parts[:1] * 3 + parts[1:], joined), 201)
         self.assertLess(self.bytes_read() - read, MIB)
-        self.assertEqual(self.expect(self.compute(joined), 200).headers["content-md5"], md5(data))
+        self.assertEqual(self.expect(self.compute_md5(joined), 200).headers["content-md5"], md5(data))
         read = self.bytes_read()
         self.expect(self.copy(joined, md5(data), copy), 201)
         self.assertLess(self.bytes_read() - read, MIB)
@@ -56,16 +56,16 @@ class SharedBlocksTest(VolumeTest):
         # A copy of a corrupt file is not served, and the part that shared its blocks is unharmed.
         flip_in_file(self.volume.dir + joined, 5)
         self.expect(self.copy(joined, md5(data), copy), 204)
-        self.expect(self.ask("GET", copy), 404)
+        self.expect(self.request_as_master("GET", copy), 404)
         self.expect_content(parts[0][1], part)
 
     def check_durability(self, kind):
         self.start_on(kind)
-        path, digest = self.pending()  # This joins DATA from its parts.
+        path, digest = self.put_with_pending_md5()  # This joins DATA from its parts.
         self.lose_power()
         self.assertEqual(self.expect_content(path, DATA).headers["larder-digest"], digest)
         # The volume server is told the MD5, and must keep it through the next power loss.
-        self.expect(self.ask("POST", path, {"Larder-MD5": md5(DATA), "Larder-Digest": digest}), 200)
+        self.expect(self.request_as_master("POST", path, {"Larder-MD5": md5(DATA), "Larder-Digest": digest}), 200)
         self.lose_power()
         self.assertEqual(self.expect_content(path, DATA).headers["content-md5"], md5(DATA))
         # The block checksums have survived too, so the volume server never had to compute them again.

@@ -47,7 +47,7 @@ class FaultyMachinesTest(FailoverTest):
     def start_first(self):
         """Creates the store, and gives the clients what they need without reading a machine's disk."""
         first = self.machines[0]
-        self.found(first)
+        self.found_store(first)
         self.account, self.ca = first.account(), shutil.copy(first.settings["tls-ca"], first.root)
         self.enterContext(mock.patch.multiple(secure, ON=True, ADMIN=self.account, CLIENT=self.account))
 

@@ -29,7 +29,7 @@ class BadDaysTest(VersionedTest):
             means.skip("certificates and signatures are refused under these clocks")
         store = VersionedStore()
         clock = Clock(store.path("clock"))
-        clock.govern(*store.servers())
+        clock.apply_to(*store.servers())
         rounds = self.begin(store, short=1, full=10)
 
         def is_locked_for_good(version):
