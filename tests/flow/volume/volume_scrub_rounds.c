@@ -7,8 +7,11 @@
  */
 #include "tests/flow/volume/volume_fixture.h"
 
+#include "tests/unit/rows.h"
+
 enum { DEADLINE_MS = 20000 };
 
+/* Creates a file, and its parent directories, below the volume's directory. */
 static void write_file(const char *path, const char *text)
 {
     char full[400];
@@ -23,6 +26,13 @@ static void write_file(const char *path, const char *text)
     ck_assert_ptr_nonnull(file);
     (void)fputs(text, file);
     (void)fclose(file);
+}
+
+static void link_in_volume(const char *name, const char *target)
+{
+    char link[400];
+    (void)snprintf(link, sizeof link, "%s/%s", volume_dir, name);
+    ck_assert_int_eq(symlink(target, link), 0);
 }
 
 /* Fetches the scrub's report, and returns a number from it. body_has() then searches that report.
@@ -48,208 +58,228 @@ static void wait_for_the_end(void)
     }
 }
 
+static void wait_until_objects_are_read(uint64_t count)
+{
+    uint64_t until = loop_now_ms() + DEADLINE_MS;
+    while (scrub_report("values") < count)
+        ck_assert_msg(loop_now_ms() < until, "the scrub reads too few objects");
+}
+
+static bool is_running(void)
+{
+    ck_assert_int_eq(ask_plain("GET", "/admin/scrub"), 200);
+    return body_has("\"running\":true");
+}
+
 static void start_scrub(const char *path)
 {
     ck_assert_int_eq(ask("POST", path, "", 0, NULL), 200);
     ck_assert(body_has("\"running\":true") || body_has("\"finished\":1"));
 }
 
-static void begin(void)
+/* Each test gets an empty `volume_dir`. It writes its files there, and then starts the server. */
+static void setup(void)
 {
     volume_make_dir();
     faults_reset();
 }
 
-static void end(void)
+static void teardown(void)
 {
     volume_stop();
     volume_remove_dir();
 }
 
-/* The scrub covers directories of any depth and size, including the files in DIR that are outside
+/* The scrub covers directories of any depth and size, including the volume's files that are outside
  * its disks. It skips links and larder's own files. */
 START_TEST(test_each_object_is_read_once)
 {
-    enum { MANY = 3000 };
-    char path[400], link[400];
-    begin();
+    enum { EMPTY_FILES = 3000, ONE_BYTE_FILES = 5, PRIME = 7919 };
     write_file("sv00/aa/bb/1", "x");
     write_file("sv00/aa/bb/c/d/e/f/2", "x");
     write_file("sv00/top", "x");
-    write_file("sv00/.larder/own", "x");
     write_file("sv01/aa/bb/3", "x");
     write_file("other/4", "x");
+    write_file("sv00/.larder/own", "x"); /* This file is larder's, and does not count. */
+
     /* Multiplying by a prime shuffles the order in which the files are created. */
-    for (unsigned i = 0; i < MANY; i++) {
-        (void)snprintf(path, sizeof path, "sv00/many/%u", i * 7919 % MANY);
+    for (unsigned i = 0; i < EMPTY_FILES; i++) {
+        char path[64];
+        (void)snprintf(path, sizeof path, "sv00/many/%u", i * PRIME % EMPTY_FILES);
         write_file(path, "");
     }
-    (void)snprintf(path, sizeof path, "%s/sv00/aa", volume_dir);
-    (void)snprintf(link, sizeof link, "%s/sv00/link", volume_dir);
-    ck_assert_int_eq(symlink(path, link), 0);
 
-    /* Five files of one byte count, in addition to the many empty files. */
+    /* A scrub that followed this link would count the files in sv00/aa twice. */
+    char target[400];
+    (void)snprintf(target, sizeof target, "%s/sv00/aa", volume_dir);
+    link_in_volume("sv00/link", target);
+
     volume_start(&disk_real);
     start_scrub("/admin/scrub");
     wait_for_the_end();
-    ck_assert_uint_eq(scrub_report("values"), MANY + 5);
-    ck_assert_uint_eq(scrub_report("bytes"), 5);
-    end();
+
+    ck_assert_uint_eq(scrub_report("values"), EMPTY_FILES + ONE_BYTE_FILES);
+    ck_assert_uint_eq(scrub_report("bytes"), ONE_BYTE_FILES);
 }
 END_TEST
 
 /* A scrub resumes with the paths that sort after its saved position, whether or not that path still
  * exists. */
-static const struct {
-    const char *after;
-    unsigned values; /* How many of the test's five files remain to be read. */
-} places[] = {{"", 5},          {"b/w", 3},
-              {"b/x/1", 2},     {"b/x", 1}, /* "b/x" was a file then, and is a directory now. */
-              {"b/wx/gone", 3}, {"a/z/nothing/here", 4},
-              {"top", 0}};
+static const struct position {
+    const char *name;
+    const char *saved_path;
+    unsigned files_left; /* How many of the test's five files remain to be read. */
+} positions[] = {
+    {.name = "the beginning", .saved_path = "", .files_left = 5},
+    {.name = "a file before a directory", .saved_path = "b/w", .files_left = 3},
+    {.name = "the first file in a directory", .saved_path = "b/x/1", .files_left = 2},
+    {.name = "a file that has become a directory", .saved_path = "b/x", .files_left = 1},
+    {.name = "a removed directory", .saved_path = "b/wx/gone", .files_left = 3},
+    {.name = "several removed directories", .saved_path = "a/z/nothing/here", .files_left = 4},
+    {.name = "the last file", .saved_path = "top", .files_left = 0},
+};
 
 START_TEST(test_a_round_resumes_after_its_saved_path)
 {
-    char text[256];
-    begin();
+    enum { READ_BEFORE = 100, STARTED = 1000 };
+    const struct position *row = &positions[_i];
+
+    /* The sorted order is a/y/3, b/w, b/x/1, b/x/2, top. */
     write_file("sv00/b/x/2", "x");
     write_file("sv00/b/x/1", "x");
     write_file("sv00/a/y/3", "x");
     write_file("sv00/top", "x");
     write_file("sv00/b/w", "x");
 
-    /* The saved state belongs to an interrupted round that has read 100 objects. Its rate is
-     * UINT64_MAX, so it never pauses. */
-    (void)snprintf(text, sizeof text,
-                   "scrub 1\nrunning 1\nforced 1\nrate 18446744073709551615\nstarted 1000\n"
-                   "finished 0\nvalues 100\nbytes 100\ndamaged 0\ntotal 0\nafter %s\n",
-                   places[_i].after);
-    write_file("sv00/.larder/scrub", text);
+    /* The saved state belongs to an interrupted round. Its rate is UINT64_MAX, so it never pauses.
+     */
+    char saved_state[256];
+    (void)snprintf(saved_state, sizeof saved_state,
+                   "scrub 1\nrunning 1\nforced 1\nrate 18446744073709551615\nstarted %d\n"
+                   "finished 0\nvalues %d\nbytes 100\ndamaged 0\ntotal 0\nafter %s\n",
+                   STARTED, READ_BEFORE, row->saved_path);
+    write_file("sv00/.larder/scrub", saved_state);
 
-    /* That round continues with the objects after its saved path. */
     volume_start(&disk_real);
     wait_for_the_end();
-    ck_assert_uint_eq(scrub_report("values"), 100 + places[_i].values);
-    ck_assert_uint_eq(scrub_report("started"), 1000);
-    end();
+
+    ck_row(scrub_report("values") == READ_BEFORE + row->files_left);
+    ck_row(scrub_report("started") == STARTED);
 }
 END_TEST
 
-/* Each object counts as 16 KiB, so these are 80 KiB. Only one second's worth is read without a
- * pause. */
-START_TEST(test_restart_in_the_middle_of_a_slow_round)
+/* A small object counts as 16 KiB, so a rate of 16384 bytes allows one object per second. */
+START_TEST(test_a_round_continues_at_its_rate_after_a_restart)
 {
-    enum { VALUES = 5 };
-    char path[64];
-    begin();
-    for (unsigned i = 0; i < VALUES; i++) {
+    enum { OBJECTS = 5, NEARLY_A_SECOND_MS = 900 };
+    for (unsigned i = 0; i < OBJECTS; i++) {
+        char path[64];
         (void)snprintf(path, sizeof path, "sv00/aa/bb/%u", i);
         write_file(path, "x");
     }
 
-    /* The server stops after at least two of the five objects. */
+    /* The server stops in the middle of the round. */
     volume_start(&disk_real);
     start_scrub("/admin/scrub?rate=16384");
-    uint64_t until = loop_now_ms() + DEADLINE_MS;
-    while (scrub_report("values") < 2)
-        ck_assert(loop_now_ms() < until);
+    wait_until_objects_are_read(2);
     uint64_t started = scrub_report("started");
-    ck_assert(body_has("\"running\":true"));
+    ck_assert(is_running());
     volume_stop();
 
-    /* It continues the same round at the same rate, and counts no object twice. */
-    uint64_t stopped = loop_now_ms();
+    /* It continues the same round. */
+    uint64_t stopped_ms = loop_now_ms();
     volume_start(&disk_real);
-    while (scrub_report("values") == 0)
-        ck_assert(loop_now_ms() < until);
+    wait_until_objects_are_read(1);
     ck_assert_uint_eq(scrub_report("started"), started);
+
+    /* It counts no object twice, and still pauses between objects. */
     wait_for_the_end();
-    ck_assert_uint_eq(scrub_report("values"), VALUES);
+    ck_assert_uint_eq(scrub_report("values"), OBJECTS);
     ck_assert_uint_eq(scrub_report("started"), started);
-    ck_assert_uint_ge(loop_now_ms() - stopped, 900); /* The rate allows one object per second. */
-    end();
+    ck_assert_uint_ge(loop_now_ms() - stopped_ms, NEARLY_A_SECOND_MS);
 }
 END_TEST
 
 /* A request changes the rate of a running round at once, even in the middle of a long pause. */
 START_TEST(test_a_request_speeds_up_a_running_round)
 {
-    begin();
     write_file("sv00/aa/bb/1", "x");
     write_file("sv00/aa/bb/2", "x");
     volume_start(&disk_real);
+
+    /* At 100 bytes per second, the round would take minutes. The second request lifts the limit. */
     start_scrub("/admin/scrub?rate=100");
     start_scrub("/admin/scrub");
     wait_for_the_end();
+
     ck_assert_uint_eq(scrub_report("values"), 2);
-    end();
 }
 END_TEST
 
-static atomic_bool hangs, is_stuck;
+static atomic_bool hangs;
+static atomic_bool is_stuck; /* A read has been blocked. */
 
 /* Blocks the reads of the only file with four bytes, "hang", while `hangs` is set. */
 static ssize_t hanging_read(int fd, void *to, size_t len, uint64_t offset)
 {
-    struct stat is;
-    while (!fstat(fd, &is) && is.st_size == 4 && atomic_load(&hangs)) {
+    struct stat file;
+    while (!fstat(fd, &file) && file.st_size == 4 && atomic_load(&hangs)) {
         atomic_store(&is_stuck, true);
         (void)usleep(1000);
     }
     return disk_real.read(fd, to, len, offset);
 }
 
-/* /dev/shm serves as the other disk. */
+static dev_t device_of(const char *path)
+{
+    struct stat info;
+    ck_assert_int_eq(stat(path, &info), 0);
+    return info.st_dev;
+}
+
+/* The scrub reads two disks independently only if they are on different devices. sv00 is in /tmp,
+ * so sv01 is a link to a directory in /dev/shm. */
 START_TEST(test_a_hanging_disk_does_not_delay_the_other_disk)
 {
-    char other[] = "/dev/shm/larder-volume-XXXXXX", link[400];
-    struct disk disk = disk_real;
-    struct stat here, there;
-    begin();
-    disk.read = hanging_read;
-    ck_assert_ptr_nonnull(mkdtemp(other));
-    (void)snprintf(link, sizeof link, "%s/sv01", volume_dir);
-    ck_assert_int_eq(symlink(other, link), 0);
+    char other_disk[] = "/dev/shm/larder-volume-XXXXXX";
+    ck_assert_msg(device_of(volume_dir) != device_of("/dev/shm"),
+                  "this test needs two file systems; mount a separate tmpfs on /dev/shm");
+    ck_assert_ptr_nonnull(mkdtemp(other_disk));
+    link_in_volume("sv01", other_disk);
     write_file("sv00/aa/bb/1", "hang");
     write_file("sv01/aa/bb/2", "x");
     write_file("sv01/aa/bb/3", "x");
-    bool has_two_devices =
-        !stat(volume_dir, &here) && !stat(other, &there) && here.st_dev != there.st_dev;
 
-    /* While one disk hangs, the other is read. That can be checked only on two devices. */
+    static struct disk hanging_disk; /* The server uses it until teardown(). */
+    hanging_disk = disk_real;
+    hanging_disk.read = hanging_read;
     atomic_store(&hangs, true);
-    volume_start(&disk);
-    start_scrub("/admin/scrub");
-    if (has_two_devices) {
-        uint64_t until = loop_now_ms() + DEADLINE_MS;
-        wait_until_set(&is_stuck);
-        while (scrub_report("values") < 2)
-            ck_assert_msg(loop_now_ms() < until, "the other disk is not read");
-        ck_assert(body_has("\"running\":true"));
-    }
+    volume_start(&hanging_disk);
 
-    /* The round completes once the disk responds again. */
+    /* While sv00 hangs, both objects on sv01 are read. */
+    start_scrub("/admin/scrub");
+    wait_until_set(&is_stuck);
+    wait_until_objects_are_read(2);
+    ck_assert(is_running());
+
+    /* The round completes once sv00 responds again. */
     atomic_store(&hangs, false);
     wait_for_the_end();
     ck_assert_uint_eq(scrub_report("values"), 3);
 
-    volume_stop();
-    (void)nftw(other, remove_one, 16, FTW_DEPTH | FTW_PHYS);
-    volume_remove_dir();
+    (void)nftw(other_disk, remove_one, 16, FTW_DEPTH | FTW_PHYS);
 }
 END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("volume scrub rounds");
-    TCase *tcase = tcase_create("rounds");
-    tcase_set_timeout(tcase, 60);
-    tcase_add_test(tcase, test_each_object_is_read_once);
-    tcase_add_loop_test(tcase, test_a_round_resumes_after_its_saved_path, 0,
-                        sizeof places / sizeof places[0]);
-    tcase_add_test(tcase, test_restart_in_the_middle_of_a_slow_round);
-    tcase_add_test(tcase, test_a_request_speeds_up_a_running_round);
-    tcase_add_test(tcase, test_a_hanging_disk_does_not_delay_the_other_disk);
-    suite_add_tcase(suite, tcase);
+    const TTest *const tests[] = {test_each_object_is_read_once,
+                                  test_a_round_continues_at_its_rate_after_a_restart,
+                                  test_a_request_speeds_up_a_running_round,
+                                  test_a_hanging_disk_does_not_delay_the_other_disk, NULL};
+    Suite *suite = suite_create("volume_scrub_rounds");
+    TCase *tcase = suite_case(suite, "rounds", tests);
+    tcase_add_loop_test(tcase, test_a_round_resumes_after_its_saved_path, 0, ROW_COUNT(positions));
+    tcase_add_checked_fixture(tcase, setup, teardown);
     return suite_run(suite);
 }
