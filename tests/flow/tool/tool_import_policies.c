@@ -13,23 +13,37 @@
 #include "tools/larder/import/settings.h"
 #include "tools/larder/import/users_canonical.h"
 
-#define OPEN       ALLOW(ANYONE TO("GetObject") ON("b/*"))
-#define OTHER      ALLOW(ANYONE TO("GetObject") ON("b/a"))
-#define LOCAL      ALLOW(ANYONE TO("GetObject") ON("b/*") PROVIDED("IpAddress", "aws:SourceIp", "::1"))
-#define SHUT       DENY(ANYONE TO("PutObject") ON("b/*"))
-#define TRANSLATED DENY(ANYONE TO("PutObject") ON("b/*") WHEN(IS_UNSIGNED))
+/* These are statements. DENY_UNSIGNED_WRITES is what the import makes of MinIO's DENY_WRITES. */
+#define ALLOW_READS   ALLOW(ANYONE TO("GetObject") ON("b/*"))
+#define ALLOW_ONE_KEY ALLOW(ANYONE TO("GetObject") ON("b/a"))
+#define ALLOW_LOCALHOST                                                                            \
+    ALLOW(ANYONE TO("GetObject") ON("b/*") PROVIDED("IpAddress", "aws:SourceIp", "::1"))
+#define DENY_WRITES          DENY(ANYONE TO("PutObject") ON("b/*"))
+#define DENY_UNSIGNED_WRITES DENY(ANYONE TO("PutObject") ON("b/*") WHEN(IS_UNSIGNED))
 
 struct row {
     const char *name;
-    const char *source, *before, *after; /* The statements, or "" for no policy. */
-    const char
-        *meanwhile;    /* larder's statements while the objects arrive, unless they are `after`. */
-    const char *omits; /* A part of the list of what was not carried. */
-    int source_status, put_status; /* These fail the source's policy, and larder's first PUT. */
-    unsigned errors, kept; /* The expected counts of errors, and of policies left as they are. */
-    bool replaces;         /* The user has asked for larder's settings to be replaced. */
-    bool is_in_use, has_only_imports; /* larder's bucket has objects, and all were imported. */
-    bool is_dry_run, is_from_aws, trusts_source_ip;
+
+    /* Each policy is a list of statements, or "" for no policy. */
+    const char *source;
+    const char *before;
+    bool is_from_aws;
+    int source_status;     /* If this is set, reading the source's policy fails with it. */
+    int put_status;        /* If this is set, the first change of larder's policy fails with it. */
+    bool is_in_use;        /* larder's bucket has objects. */
+    bool has_only_imports; /* All of those objects were imported. */
+
+    /* The options. */
+    bool replaces_settings;
+    bool is_dry_run;
+    bool trusts_source_ip;
+
+    /* The expected results. */
+    const char *after;
+    const char *meanwhile; /* larder's policy while the objects arrive, if it is not `after`. */
+    const char *omits;     /* A part of the list of what was not imported. */
+    unsigned errors;
+    unsigned kept; /* The number of policies that were left as they are. */
 };
 
 static struct row current;
@@ -39,33 +53,48 @@ FAKE(void, history_begin, struct import_job *job UNUSED)
 {
 }
 
+/* Serves the policies of both sides. Every other setting of the bucket is absent. */
 FAKE(bool, remote_get, struct remote *remote, const char *bucket UNUSED, const char *key UNUSED,
      const char *query)
 {
     static const char none[] = "<Error><Code>NoSuchBucketPolicy</Code></Error>";
-    bool is_policy = !strcmp(query, "policy="), is_source = remote->endpoint.is_source;
+    bool is_policy = !strcmp(query, "policy=");
+    bool is_source = remote->endpoint.is_source;
     buf_clear(&remote->body);
     xml_free(remote->error);
     remote->error = NULL;
-    if (is_policy && is_source && (remote->http = current.source_status))
+
+    if (is_policy && is_source && current.source_status) {
+        remote->http = current.source_status;
         return false;
+    }
     if (is_policy && !is_source)
         buf_adds(&remote->body, buf_text(&stored));
     else if (is_policy && *current.source)
         add_policy(&remote->body, current.source);
-    remote->http = remote->body.len ? 200 : 404;
-    ck_assert(remote->body.len || !xml_parse(&remote->error, none, strlen(none)));
-    return remote->body.len;
+
+    if (remote->body.len == 0) {
+        remote->http = 404;
+        ck_assert(!xml_parse(&remote->error, none, strlen(none)));
+        return false;
+    }
+    remote->http = 200;
+    return true;
 }
 
+/* Replaces or removes larder's policy. */
 FAKE(bool, remote_send, struct remote *remote, const struct remote_request *request)
 {
-    ck_assert(!remote->endpoint.is_source && !strcmp(request->query, "policy="));
+    ck_assert(!remote->endpoint.is_source);
+    ck_assert(!strcmp(request->query, "policy="));
     ck_assert_str_eq(request->method, request->body ? "PUT" : "DELETE");
-    remote->http = current.put_status ? current.put_status : 204;
-    current.put_status = 0;
-    if (remote->http != 204)
+    if (current.put_status) {
+        remote->http = current.put_status;
+        current.put_status = 0;
         return false;
+    }
+
+    remote->http = 204;
     buf_clear(&stored);
     buf_adds(&stored, request->body ? request->body->data : "");
     return true;
@@ -73,17 +102,20 @@ FAKE(bool, remote_send, struct remote *remote, const struct remote_request *requ
 
 static void expect_stored(const char *statements)
 {
-    SCOPED_BUF text = BUF_INIT;
-    ck_assert_msg(*statements
-                      ? users_canonical_equal(buf_text(&stored), add_policy(&text, statements))
-                      : !stored.len,
-                  "%s: %s", current.name, buf_text(&stored));
+    if (!*statements) {
+        ck_assert_msg(stored.len == 0, "%s: %s", current.name, buf_text(&stored));
+        return;
+    }
+    SCOPED_BUF expected = BUF_INIT;
+    add_policy(&expected, statements);
+    ck_assert_msg(users_canonical_equal(buf_text(&stored), buf_text(&expected)), "%s: %s",
+                  current.name, buf_text(&stored));
 }
 
 /* Runs an import for the row, and checks larder's policy, the counts and the omissions. */
-static void expect_with(void (*run)(struct import_job *job), struct row row)
+static void import_and_check(void (*run)(struct import_job *job), struct row row)
 {
-    struct import import = {.replaces_settings = row.replaces,
+    struct import import = {.replaces_settings = row.replaces_settings,
                             .is_dry_run = row.is_dry_run,
                             .trusts_source_ip = row.trusts_source_ip};
     struct import_job job = {.import = &import,
@@ -94,12 +126,16 @@ static void expect_with(void (*run)(struct import_job *job), struct row row)
     current = row;
     if (*row.before)
         add_policy(&stored, row.before);
+
     run(&job);
+
     expect_stored(row.after);
-    ck_assert_msg(import.counts[COUNT_ERRORS] == row.errors &&
-                      import.counts[COUNT_KEPT] == row.kept &&
-                      strstr(buf_text(&import.omissions), or_else(row.omits, "")),
-                  "%s: %s", row.name, buf_text(&import.omissions));
+    ck_assert_msg(import.counts[COUNT_ERRORS] == row.errors, "%s: wrong count of errors", row.name);
+    ck_assert_msg(import.counts[COUNT_KEPT] == row.kept, "%s: wrong count of kept policies",
+                  row.name);
+    ck_assert_msg(strstr(buf_text(&import.omissions), or_else(row.omits, "")), "%s: %s", row.name,
+                  buf_text(&import.omissions));
+
     remote_close(&job.source);
     remote_close(&job.larder);
     buf_free(&job.settings);
@@ -110,54 +146,190 @@ static void expect_with(void (*run)(struct import_job *job), struct row row)
 /* Runs the steps of a complete import that concern the policy, before and after the objects. */
 static void import_everything(struct import_job *job)
 {
-    bool ok = import_replace_denying_policy(job) && import_settings(job, BEFORE_OBJECTS);
+    bool ok = import_replace_denying_policy(job);
+    if (ok)
+        ok = import_settings(job, BEFORE_OBJECTS);
     expect_stored(or_else(current.meanwhile, current.after));
-    ok = ok && import_settings(job, AFTER_OBJECTS);
+
+    if (ok)
+        ok = import_settings(job, AFTER_OBJECTS);
     ck_assert_msg(ok || current.errors, "%s", current.name);
 }
 
 START_TEST(an_import_opens_no_bucket_unasked)
 {
     static const struct row rows[] = {
-        {"an Allow", OPEN, "", OPEN, .omits = "missing objects"},
-        {"a Deny", OPEN SHUT, "", OPEN TRANSLATED, .meanwhile = ""},
-        {"AWS's Deny", SHUT, OPEN, SHUT, .meanwhile = OPEN, .replaces = true, .is_from_aws = true},
-        {"a dry run", SHUT, OPEN, OPEN, .replaces = true, .is_dry_run = true},
-        {"a bucket in use", OPEN, "", "", .is_in_use = true, .omits = "already had objects"},
-        {"a bucket of imports", OPEN, "", OPEN, .is_in_use = true, .has_only_imports = true},
-        {"another policy", SHUT, OTHER, OTHER, .omits = "differs"},
-        {"a replaced policy", OPEN, OTHER, OPEN, .is_in_use = true, .replaces = true},
-        {"a new Deny comes first", OPEN SHUT, OPEN, OPEN TRANSLATED, .replaces = true},
-        {"only larder has one", "", OPEN, OPEN, .omits = "still in force"},
-        {"a removed policy", "", OPEN, "", .replaces = true},
-        {"a removal in a dry run", "", OPEN, OPEN, .replaces = true, .is_dry_run = true},
-
-        /* If the source cannot report its policy, larder's policy stays. */
-        {"a source without policies", "", SHUT, SHUT, .source_status = 501, .is_from_aws = true,
-         .replaces = true},
-        {"an unreadable source", "", SHUT, SHUT, .source_status = 403, .replaces = true,
-         .omits = "the policy"},
-        {"an outage of the source", "", SHUT, SHUT, .source_status = 503, .replaces = true,
-         .errors = 1},
-
-        /* A policy with conditions on addresses is withheld unless they are trusted. */
-        {"addresses", LOCAL, OPEN, "", .replaces = true, .errors = 1, .omits = "withheld"},
-        {"trusted addresses", LOCAL, "", LOCAL, .trusts_source_ip = true},
-
-        /* If larder refuses a policy, the old policy loses its Allows but keeps its Denies. */
-        {"a refused Allow", OTHER, OPEN, "", .put_status = 501, .replaces = true,
-         .omits = "was removed"},
-        {"a refused Deny", SHUT, SHUT OPEN TRANSLATED, SHUT TRANSLATED, .put_status = 400,
-         .replaces = true, .errors = 1},
-
-        /* An outage or a malformed policy changes nothing. */
-        {"an outage of larder", OTHER, OPEN, OPEN, .put_status = 503, .replaces = true,
-         .errors = 1},
-        {"no JSON", "{", OPEN, OPEN, .replaces = true, .errors = 1},
+        {.name = "an Allow",
+         .source = ALLOW_READS,
+         .before = "",
+         .after = ALLOW_READS,
+         .omits = "missing objects"},
+        {.name = "a Deny",
+         .source = ALLOW_READS DENY_WRITES,
+         .before = "",
+         .after = ALLOW_READS DENY_UNSIGNED_WRITES,
+         .meanwhile = ""},
+        {.name = "AWS's Deny",
+         .source = DENY_WRITES,
+         .before = ALLOW_READS,
+         .after = DENY_WRITES,
+         .meanwhile = ALLOW_READS,
+         .replaces_settings = true,
+         .is_from_aws = true},
+        {.name = "a dry run",
+         .source = DENY_WRITES,
+         .before = ALLOW_READS,
+         .after = ALLOW_READS,
+         .replaces_settings = true,
+         .is_dry_run = true},
+        {.name = "a bucket in use",
+         .source = ALLOW_READS,
+         .before = "",
+         .after = "",
+         .is_in_use = true,
+         .omits = "already had objects"},
+        {.name = "a bucket of imports",
+         .source = ALLOW_READS,
+         .before = "",
+         .after = ALLOW_READS,
+         .is_in_use = true,
+         .has_only_imports = true},
+        {.name = "another policy",
+         .source = DENY_WRITES,
+         .before = ALLOW_ONE_KEY,
+         .after = ALLOW_ONE_KEY,
+         .omits = "differs"},
+        {.name = "a replaced policy",
+         .source = ALLOW_READS,
+         .before = ALLOW_ONE_KEY,
+         .after = ALLOW_READS,
+         .is_in_use = true,
+         .replaces_settings = true},
+        {.name = "a new Deny comes first",
+         .source = ALLOW_READS DENY_WRITES,
+         .before = ALLOW_READS,
+         .after = ALLOW_READS DENY_UNSIGNED_WRITES,
+         .replaces_settings = true},
+        {.name = "only larder has one",
+         .source = "",
+         .before = ALLOW_READS,
+         .after = ALLOW_READS,
+         .omits = "still in force"},
+        {.name = "a removed policy",
+         .source = "",
+         .before = ALLOW_READS,
+         .after = "",
+         .replaces_settings = true},
+        {.name = "a removal in a dry run",
+         .source = "",
+         .before = ALLOW_READS,
+         .after = ALLOW_READS,
+         .replaces_settings = true,
+         .is_dry_run = true},
     };
 
     FOR_EACH (row, rows)
-        expect_with(import_everything, *row);
+        import_and_check(import_everything, *row);
+}
+END_TEST
+
+START_TEST(larders_policy_stays_if_the_source_cannot_report_a_policy)
+{
+    static const struct row rows[] = {
+        {.name = "a source without policies",
+         .source = "",
+         .before = DENY_WRITES,
+         .after = DENY_WRITES,
+         .source_status = 501,
+         .is_from_aws = true,
+         .replaces_settings = true},
+        {.name = "an unreadable source",
+         .source = "",
+         .before = DENY_WRITES,
+         .after = DENY_WRITES,
+         .source_status = 403,
+         .replaces_settings = true,
+         .omits = "the policy"},
+        {.name = "an outage of the source",
+         .source = "",
+         .before = DENY_WRITES,
+         .after = DENY_WRITES,
+         .source_status = 503,
+         .replaces_settings = true,
+         .errors = 1},
+    };
+
+    FOR_EACH (row, rows)
+        import_and_check(import_everything, *row);
+}
+END_TEST
+
+START_TEST(a_policy_about_addresses_is_withheld_unless_they_are_trusted)
+{
+    static const struct row rows[] = {
+        {.name = "addresses",
+         .source = ALLOW_LOCALHOST,
+         .before = ALLOW_READS,
+         .after = "",
+         .replaces_settings = true,
+         .errors = 1,
+         .omits = "withheld"},
+        {.name = "trusted addresses",
+         .source = ALLOW_LOCALHOST,
+         .before = "",
+         .after = ALLOW_LOCALHOST,
+         .trusts_source_ip = true},
+    };
+
+    FOR_EACH (row, rows)
+        import_and_check(import_everything, *row);
+}
+END_TEST
+
+START_TEST(the_old_policy_keeps_only_its_denies_if_larder_refuses_the_new_policy)
+{
+    static const struct row rows[] = {
+        {.name = "a refused Allow",
+         .source = ALLOW_ONE_KEY,
+         .before = ALLOW_READS,
+         .after = "",
+         .put_status = 501,
+         .replaces_settings = true,
+         .omits = "was removed"},
+        {.name = "a refused Deny",
+         .source = DENY_WRITES,
+         .before = DENY_WRITES ALLOW_READS DENY_UNSIGNED_WRITES,
+         .after = DENY_WRITES DENY_UNSIGNED_WRITES,
+         .put_status = 400,
+         .replaces_settings = true,
+         .errors = 1},
+    };
+
+    FOR_EACH (row, rows)
+        import_and_check(import_everything, *row);
+}
+END_TEST
+
+START_TEST(an_outage_or_a_malformed_policy_changes_nothing)
+{
+    static const struct row rows[] = {
+        {.name = "an outage of larder",
+         .source = ALLOW_ONE_KEY,
+         .before = ALLOW_READS,
+         .after = ALLOW_READS,
+         .put_status = 503,
+         .replaces_settings = true,
+         .errors = 1},
+        {.name = "no JSON",
+         .source = "{",
+         .before = ALLOW_READS,
+         .after = ALLOW_READS,
+         .replaces_settings = true,
+         .errors = 1},
+    };
+
+    FOR_EACH (row, rows)
+        import_and_check(import_everything, *row);
 }
 END_TEST
 
@@ -167,36 +339,85 @@ static void import_only_policy(struct import_job *job)
 }
 
 /* --bucket-policies-only replaces a policy that is a verbatim copy of the source's. Any other
- * policy may have been changed on purpose, so it is kept unless the row `replaces` it. */
+ * policy may have been changed on purpose, so it is kept except with `replaces_settings`. */
 START_TEST(only_an_untranslated_copy_is_corrected)
 {
     static const struct row rows[] = {
-        {"a copy in another order", OPEN SHUT, SHUT OPEN, .after = OPEN TRANSLATED},
-        {"a dry run", SHUT, SHUT, SHUT, .is_dry_run = true},
-        {"a translated policy", SHUT, TRANSLATED, .after = TRANSLATED},
-        {"a second run", LOCAL SHUT, TRANSLATED, TRANSLATED, .errors = 1},
-        {"nothing is left", LOCAL, LOCAL, "", .errors = 1},
-        {"a changed resource", OPEN, OTHER, OTHER, .kept = 1},
-        {"a changed element", OPEN, ALLOW(ANYONE TO("GetObject") NOT_ON("b/*")),
-         ALLOW(ANYONE TO("GetObject") NOT_ON("b/*")), .kept = 1},
-        {"a closed bucket", OPEN, "", "", .kept = 1},
-        {"only larder has one", "", SHUT, SHUT, .kept = 1},
-        {"a replaced policy", OPEN, SHUT, OPEN, .replaces = true},
-        {"a source without policies", "", SHUT, SHUT, .source_status = 501, .replaces = true,
+        {.name = "a copy in another order",
+         .source = ALLOW_READS DENY_WRITES,
+         .before = DENY_WRITES ALLOW_READS,
+         .after = ALLOW_READS DENY_UNSIGNED_WRITES},
+        {.name = "a dry run",
+         .source = DENY_WRITES,
+         .before = DENY_WRITES,
+         .after = DENY_WRITES,
+         .is_dry_run = true},
+        {.name = "a translated policy",
+         .source = DENY_WRITES,
+         .before = DENY_UNSIGNED_WRITES,
+         .after = DENY_UNSIGNED_WRITES},
+        {.name = "a second run",
+         .source = ALLOW_LOCALHOST DENY_WRITES,
+         .before = DENY_UNSIGNED_WRITES,
+         .after = DENY_UNSIGNED_WRITES,
          .errors = 1},
-        {"a refused policy", SHUT, SHUT, SHUT, .put_status = 400, .errors = 1},
+        {.name = "nothing is left",
+         .source = ALLOW_LOCALHOST,
+         .before = ALLOW_LOCALHOST,
+         .after = "",
+         .errors = 1},
+        {.name = "a changed resource",
+         .source = ALLOW_READS,
+         .before = ALLOW_ONE_KEY,
+         .after = ALLOW_ONE_KEY,
+         .kept = 1},
+        {.name = "a changed element",
+         .source = ALLOW_READS,
+         .before = ALLOW(ANYONE TO("GetObject") NOT_ON("b/*")),
+         .after = ALLOW(ANYONE TO("GetObject") NOT_ON("b/*")),
+         .kept = 1},
+        {.name = "a closed bucket", .source = ALLOW_READS, .before = "", .after = "", .kept = 1},
+        {.name = "only larder has one",
+         .source = "",
+         .before = DENY_WRITES,
+         .after = DENY_WRITES,
+         .kept = 1},
+        {.name = "a replaced policy",
+         .source = ALLOW_READS,
+         .before = DENY_WRITES,
+         .after = ALLOW_READS,
+         .replaces_settings = true},
+        {.name = "a source without policies",
+         .source = "",
+         .before = DENY_WRITES,
+         .after = DENY_WRITES,
+         .source_status = 501,
+         .replaces_settings = true,
+         .errors = 1},
+        {.name = "a refused policy",
+         .source = DENY_WRITES,
+         .before = DENY_WRITES,
+         .after = DENY_WRITES,
+         .put_status = 400,
+         .errors = 1},
     };
 
     FOR_EACH (row, rows)
-        expect_with(import_only_policy, *row);
+        import_and_check(import_only_policy, *row);
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {an_import_opens_no_bucket_unasked,
-                                  only_an_untranslated_copy_is_corrected, NULL};
-    Suite *suite = suite_create("import_policies");
+    const TTest *const tests[] = {
+        an_import_opens_no_bucket_unasked,
+        larders_policy_stays_if_the_source_cannot_report_a_policy,
+        a_policy_about_addresses_is_withheld_unless_they_are_trusted,
+        the_old_policy_keeps_only_its_denies_if_larder_refuses_the_new_policy,
+        an_outage_or_a_malformed_policy_changes_nothing,
+        only_an_untranslated_copy_is_corrected,
+        NULL};
+    Suite *suite = suite_create("tool_import_policies");
     suite_case(suite, "import_policies", tests);
     return suite_run(suite);
 }

@@ -6,6 +6,7 @@
  * MD5 of each fragment. Every record here has two files, both on the volume a:1.
  */
 #include "tests/flow/tool/tool_fixture.h"
+#include "tests/unit/rows.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/info.h"
 
@@ -14,25 +15,9 @@
 
 /* Single quotes stand for double quotes. Of the items in "missing", only the first names one of the
  * record's files. */
-static const char valid[] = "'labels':['replica','3of2+1'],'manifests':['" MANIFEST "'],"
-                            "'missing':['3of2+1@a:1','1of2+1@a:1','@',7],'corrupt':['a:1'],"
-                            "'garbage':[{'volume':'b:1','label':'12of8+4'}]";
-static const char *const invalid[] = {
-    "'labels':['1of2+1']",                   /* Too few labels. */
-    "'labels':['1of2+1','2of2+1','3of2+1']", /* Too many labels. */
-    "'labels':'1of2+1'",
-    "'labels':['1of2+1',null]",
-    "'labels':['1of2+1','']",
-    "'labels':['1of2+1','0of2+1']", /* Fragments are numbered from 1. */
-    "'labels':['1of2+1','4of2+1']", /* 2+1 has three fragments. */
-    "'labels':['1of2+1','1of9+1']", /* Too many data fragments. */
-    "'manifests':[7]",
-    ("'manifests':['2+1:10:" MD5 "']"),     /* The fragments' MD5s are missing. */
-    "'manifests':['" MANIFEST ":" MD5 "']", /* One MD5 too many. */
-    "'garbage':[{'volume':'b:1','label':2}]",
-    "'garbage':[{'volume':'b:1','label':'13of8+4'}]", /* 8+4 has twelve fragments. */
-    "'garbage':[{'label':'1of2+1'}]",                 /* The volume is missing. */
-};
+static const char valid_members[] = "'labels':['replica','3of2+1'],'manifests':['" MANIFEST "'],"
+                                    "'missing':['3of2+1@a:1','1of2+1@a:1','@',7],'corrupt':['a:1'],"
+                                    "'garbage':[{'volume':'b:1','label':'12of8+4'}]";
 
 static struct client *client;
 static struct info info;
@@ -56,17 +41,19 @@ static void teardown(void)
 static bool parses(const char *members)
 {
     char text[1000];
-    struct key key;
-    enum status st;
     (void)snprintf(text, sizeof text,
                    "{'key':'/k','state':'live','md5':'" MD5 "','volumes':['a:1','a:1'],%s}",
                    members);
-    for (char *at = text; (at = strchr(at, '\''));)
-        *at = '"';
+    for (char *at = text; *at; at++)
+        if (*at == '\'')
+            *at = '"';
     (void)fake_answer("http://m:1/k?record", 200, text);
-    ck_assert_int_eq(key_from_bytes(&key, "/k", 2), ST_OK);
+
+    struct key key;
+    ck_assert_int_eq(key_from_bytes(&key, "/k", strlen("/k")), ST_OK);
     info_free(&info);
     info_init(&info);
+    enum status st;
     bool parsed = info_fetch_quietly(client, &key, &info, &st);
     ck_assert_int_eq(st, parsed ? ST_OK : ST_CORRUPT);
     return parsed;
@@ -74,10 +61,12 @@ static bool parses(const char *members)
 
 START_TEST(two_files_at_one_location_are_told_apart)
 {
-    ck_assert(parses(valid));
-    /* In these masks, 1 is the replica, and 2 is the fragment. */
-    ck_assert_uint_eq(info.record.bad.corrupt, 1);
-    ck_assert_uint_eq(info.record.bad.missing, 2);
+    ck_assert(parses(valid_members));
+
+    /* The masks have a bit for each of the record's files. */
+    enum { REPLICA_BIT = 1 << 0, FRAGMENT_BIT = 1 << 1 };
+    ck_assert_uint_eq(info.record.bad.corrupt, REPLICA_BIT);
+    ck_assert_uint_eq(info.record.bad.missing, FRAGMENT_BIT);
     ck_assert_str_eq(record_file_md5(&info.record, info.record.labels[1]), MD5);
     ck_assert_uint_eq(info.record.garbage.list[0].label.number, 12);
 }
@@ -85,26 +74,50 @@ END_TEST
 
 START_TEST(malformed_labels_and_manifests_are_refused)
 {
-    for (size_t i = 0; i < sizeof invalid / sizeof *invalid; i++)
-        ck_assert_msg(!parses(invalid[i]), "%s", invalid[i]);
+    static const struct {
+        const char *name;
+        const char *members;
+    } rows[] = {
+        {"too few labels", "'labels':['1of2+1']"},
+        {"too many labels", "'labels':['1of2+1','2of2+1','3of2+1']"},
+        {"the labels are not a list", "'labels':'1of2+1'"},
+        {"a label is null", "'labels':['1of2+1',null]"},
+        {"a label is empty", "'labels':['1of2+1','']"},
+        {"fragments are numbered from 1", "'labels':['1of2+1','0of2+1']"},
+        {"2+1 has only three fragments", "'labels':['1of2+1','4of2+1']"},
+        {"too many data fragments", "'labels':['1of2+1','1of9+1']"},
+        {"a manifest is a number", "'manifests':[7]"},
+        {"a manifest lacks the fragments' MD5s", "'manifests':['2+1:10:" MD5 "']"},
+        {"a manifest has one MD5 too many", "'manifests':['" MANIFEST ":" MD5 "']"},
+        {"the label of garbage is a number", "'garbage':[{'volume':'b:1','label':2}]"},
+        {"8+4 has only twelve fragments", "'garbage':[{'volume':'b:1','label':'13of8+4'}]"},
+        {"garbage lacks its volume", "'garbage':[{'label':'1of2+1'}]"},
+    };
+
+    FOR_EACH (row, rows)
+        ck_row(!parses(row->members));
 }
 END_TEST
 
 START_TEST(no_changed_character_gives_a_label_out_of_range)
 {
-    for (size_t i = 0; valid[i]; i++) {
-        for (const char *with = "059+:@',"; *with; with++) {
-            char text[sizeof valid];
-            memcpy(text, valid, sizeof valid);
-            text[i] = *with;
+    unsigned accepted = 0;
+    for (size_t i = 0; valid_members[i]; i++) {
+        for (const char *replacement = "059+:@',"; *replacement; replacement++) {
+            char text[sizeof valid_members];
+            memcpy(text, valid_members, sizeof valid_members);
+            text[i] = *replacement;
 
             if (!parses(text))
                 continue;
+            accepted++;
             struct label label = info.record.labels[1];
-            ck_assert(label.code.data <= CODE_DATA_MAX && label.code.parity <= CODE_PARITY_MAX);
+            ck_assert(label.code.data <= CODE_DATA_MAX);
+            ck_assert(label.code.parity <= CODE_PARITY_MAX);
             ck_assert_uint_le(label.number, code_fragments(label.code));
         }
     }
+    ck_assert_uint_gt(accepted, 0);
 }
 END_TEST
 
@@ -113,7 +126,7 @@ int main(void)
     const TTest *const tests[] = {two_files_at_one_location_are_told_apart,
                                   malformed_labels_and_manifests_are_refused,
                                   no_changed_character_gives_a_label_out_of_range, NULL};
-    Suite *suite = suite_create("tool/info");
+    Suite *suite = suite_create("tool_info");
     tcase_add_checked_fixture(suite_case(suite, "info", tests), setup, teardown);
     return suite_run(suite);
 }

@@ -1,5 +1,6 @@
 /*
- * A volume gathers from its own disks while each allocation fails in turn, or a disk is slow.
+ * A volume gathers from its own disks while each allocation allocation_fails in turn, or a disk is
+ * slow.
  *
  * To gather is to assemble an erasure-coded object from its fragments. The query of the GET has the
  * plan: "gather=DATA-PARITY-SIZE", the object's MD5, and "from=NUMBER-MD5-LOCATION" for each
@@ -14,10 +15,10 @@
 
 #define PATH "/sv00/54/a9/L2s=" /* of the key /k */
 
-/* WIDTH is the size of a fragment. The second data fragment is one byte shorter. */
-enum { WIDTH = 20000, SIZE = 2 * WIDTH - 1 };
+/* The second data fragment is one byte shorter than the other fragments. */
+enum { FRAGMENT_SIZE = 20000, OBJECT_SIZE = 2 * FRAGMENT_SIZE - 1 };
 
-/* No master sends a member list. */
+/* No master sends a member list here, so every location counts as a member of the store. */
 struct peers;
 bool __wrap_peers_include(struct peers *peers, const char *location);
 bool __wrap_peers_include(struct peers *peers UNUSED, const char *location UNUSED)
@@ -28,9 +29,9 @@ bool __wrap_peers_include(struct peers *peers UNUSED, const char *location UNUSE
 /* --- Allocations --- */
 
 static _Thread_local bool is_client; /* The test's own allocations never fail. */
-static atomic_long countdown;        /* The allocation that takes this to 0 fails. */
+static atomic_long countdown;        /* The allocation that takes this to 0 allocation_fails. */
 
-static bool fails(void)
+static bool allocation_fails(void)
 {
     return !is_client && atomic_fetch_sub(&countdown, 1) == 1;
 }
@@ -44,23 +45,24 @@ void *__wrap_realloc(void *old, size_t size);
 
 void *__wrap_malloc(size_t size)
 {
-    return fails() ? NULL : __real_malloc(size);
+    return allocation_fails() ? NULL : __real_malloc(size);
 }
 
 void *__wrap_calloc(size_t count, size_t size)
 {
-    return fails() ? NULL : __real_calloc(count, size);
+    return allocation_fails() ? NULL : __real_calloc(count, size);
 }
 
 void *__wrap_realloc(void *old, size_t size)
 {
-    return fails() ? NULL : __real_realloc(old, size);
+    return allocation_fails() ? NULL : __real_realloc(old, size);
 }
 
 /* --- A slow disk --- */
 
 static _Atomic uint64_t fake_ms; /* Unless this is 0, only the slow disk advances the clock. */
-static atomic_uint slow_reads;
+static atomic_uint slow_reads;   /* The number of reads from sv01. */
+enum { SLOW_READ_MS = 600 };
 
 uint64_t __real_loop_coarse_ms(void);
 uint64_t __wrap_loop_coarse_ms(void);
@@ -78,14 +80,15 @@ void __wrap_get_start(struct service *service, struct http_request *req, struct 
     size_t len;
     if (fake_ms && !strncmp(http_request_path(req, &len), "/sv01/", strlen("/sv01/"))) {
         slow_reads++;
-        fake_ms += 600;
+        fake_ms += SLOW_READ_MS;
     }
     __real_get_start(service, req, path);
 }
 
 /* --- An object with the code 2+1, whose first fragment belongs on sv01, but is missing --- */
 
-static char object[2 * WIDTH], parity[WIDTH], proof[MD5_HEX + 1];
+static char object[2 * FRAGMENT_SIZE];
+static char object_md5[MD5_HEX + 1];
 
 static const char *md5_of(const char *data, size_t len, char hex[MD5_HEX + 1])
 {
@@ -95,88 +98,120 @@ static const char *md5_of(const char *data, size_t len, char hex[MD5_HEX + 1])
     return hex;
 }
 
-/* Adds a fragment to the plan. Fragment 1 is only listed, on sv01. The others are also stored, on
- * sv00, with a header that the gathered response must repeat. */
-static void add_source(struct buf *url, unsigned number, const char *data, size_t len)
+/* Adds a fragment to the plan in `url`, without storing it. */
+static void list_fragment(struct buf *url, unsigned number, const char *disk, const char *data,
+                          size_t len)
 {
-    char path[64], md5[MD5_HEX + 1];
-    (void)snprintf(path, sizeof path, PATH ".%uof2+1", number);
-    if (number > 1)
-        ck_assert_int_eq(ask("PUT", path, data, len, "Cache-Control: no-cache"), 201);
-    buf_addf(url, "&from=%u-%s-127.0.0.1:%u/sv0%d", number, md5_of(data, len, md5),
-             server_port(volume), number == 1);
+    char md5[MD5_HEX + 1];
+    buf_addf(url, "&from=%u-%s-127.0.0.1:%u/%s", number, md5_of(data, len, md5),
+             server_port(volume), disk);
 }
 
-static void store_object(struct buf *url)
+/* Stores a fragment on sv00, with a header that the gathered response must repeat. */
+static void store_and_list_fragment(struct buf *url, unsigned number, const char *data, size_t len)
 {
-    fill_pattern(object, SIZE, 4099);
-    for (size_t i = 0; i < WIDTH; i++)
-        parity[i] = (char)(object[i] ^ object[WIDTH + i]);
-    buf_addf(url, "http://127.0.0.1:%u" PATH "?gather=2-1-%d&md5=%s", server_port(volume), SIZE,
-             md5_of(object, SIZE, proof));
-    add_source(url, 1, object, WIDTH);
-    add_source(url, 2, object + WIDTH, SIZE - WIDTH);
-    add_source(url, 3, parity, WIDTH);
+    char path[64];
+    (void)snprintf(path, sizeof path, PATH ".%uof2+1", number);
+    ck_assert_int_eq(ask("PUT", path, data, len, "Cache-Control: no-cache"), 201);
+    list_fragment(url, number, "sv00", data, len);
+}
+
+/* Fills `object`, stores its fragments 2 and 3, and writes the URL that gathers it. */
+static void store_object_without_first_fragment(struct buf *url)
+{
+    enum { PATTERN_STEP = 4099 };
+    fill_pattern(object, OBJECT_SIZE, PATTERN_STEP);
+    static char parity[FRAGMENT_SIZE];
+    for (size_t i = 0; i < FRAGMENT_SIZE; i++)
+        parity[i] = (char)(object[i] ^ object[FRAGMENT_SIZE + i]);
+
+    buf_addf(url, "http://127.0.0.1:%u" PATH "?gather=2-1-%d&md5=%s", server_port(volume),
+             OBJECT_SIZE, md5_of(object, OBJECT_SIZE, object_md5));
+    list_fragment(url, 1, "sv01", object, FRAGMENT_SIZE);
+    store_and_list_fragment(url, 2, object + FRAGMENT_SIZE, OBJECT_SIZE - FRAGMENT_SIZE);
+    store_and_list_fragment(url, 3, parity, FRAGMENT_SIZE);
 }
 
 /* --- The tests --- */
 
-static const struct {
-    const char *query;
-    size_t len; /* The response has this many of the object's first bytes, or 0 for a proof. */
-} goals[] = {{"", SIZE}, {"&fragment=1", WIDTH}, {"&proof", 0}};
+static void start_empty_volume(void)
+{
+    volume_make_dir();
+    volume_start(&disk_unsynced);
+}
 
-/* Returns true if the request succeeded. It must then have the right result. */
-static bool gather(const char *url, size_t len)
+static void remove_volume(void)
+{
+    volume_stop();
+    volume_remove_dir();
+}
+
+static const struct goal {
+    const char *name;
+    const char *query;
+    size_t len;    /* The response has this many of the object's first bytes. */
+    bool is_proof; /* The response has the object's MD5 instead. */
+} goals[] = {
+    {.name = "the object", .query = "", .len = OBJECT_SIZE},
+    {.name = "the missing fragment", .query = "&fragment=1", .len = FRAGMENT_SIZE},
+    {.name = "a proof", .query = "&proof", .is_proof = true},
+};
+
+/* Returns whether the request succeeded. It may fail, but must not hang or give a wrong result. */
+static bool try_to_gather(const char *url, const struct goal *row)
 {
     const struct http_call_spec spec = {.method = "GET", .url = url, .timeout_ms = PATIENCE_MS};
     enum status st = http_fetch(fetcher, &spec);
-    ck_assert_int_ne(st, ST_PEER_TIMEOUT);
-    if (st || http_fetch_status(fetcher) >= 500)
+    ck_row(st != ST_PEER_TIMEOUT);
+    if (st != ST_OK || http_fetch_status(fetcher) >= 500)
         return false;
+
     ck_assert_int_eq(http_fetch_status(fetcher), 200);
-    if (!len) {
-        ck_assert(body_has(proof) || body_has(" ")); /* Only an explanation has spaces. */
-        return body_has(proof);
+    if (row->is_proof) {
+        bool explains_failure = body_has(" "); /* Only an explanation has spaces. */
+        ck_row(body_has(object_md5) || explains_failure);
+        return body_has(object_md5);
     }
-    ck_assert(body_is(object, len));
+    ck_row(body_is(object, row->len));
     ck_assert_pstr_eq(http_fetch_header(fetcher, "Cache-Control"), "no-cache");
     return true;
 }
 
-START_TEST(test_each_allocation_fails)
+START_TEST(test_a_failed_allocation_affects_only_its_request)
 {
-    struct buf url = BUF_INIT;
-    unsigned failures = 0;
+    const struct goal *row = &goals[_i];
     is_client = true;
-    volume_make_dir();
-    volume_start_with(&disk_unsynced, NULL);
-    store_object(&url);
-    buf_adds(&url, goals[_i].query);
+    start_empty_volume();
+    SCOPED_BUF url = BUF_INIT;
+    store_object_without_first_fragment(&url);
+    buf_adds(&url, row->query);
 
-    /* Each allocation fails in turn, until a request needs fewer. The next request always works. */
-    for (long at = 1, left = 0; left <= 0; at++) {
-        ck_assert(gather(buf_text(&url), goals[_i].len));
-        atomic_store(&countdown, at);
-        failures += !gather(buf_text(&url), goals[_i].len);
-        left = atomic_exchange(&countdown, 0);
+    /* The first allocation fails, then the second, and so on, until a request needs fewer. */
+    unsigned failed_requests = 0;
+    for (long failing_allocation = 1;; failing_allocation++) {
+        /* A request with enough memory works, whatever happened to the previous request. */
+        ck_row(try_to_gather(buf_text(&url), row));
+
+        atomic_store(&countdown, failing_allocation);
+        if (!try_to_gather(buf_text(&url), row))
+            failed_requests++;
+        long allocations_left = atomic_exchange(&countdown, 0);
+        if (allocations_left > 0)
+            break;
     }
-    ck_assert_uint_gt(failures, 5); /* The failed allocations have had an effect. */
 
-    buf_free(&url);
-    volume_stop();
-    volume_remove_dir();
+    ck_assert_uint_gt(failed_requests, 5); /* The failed allocations have had an effect. */
+    remove_volume();
 }
 END_TEST
 
+/* Reads the object's first 1000 bytes, which are in fragment 1. */
 static void read_first_fragment(const char *url, unsigned times)
 {
-    const struct http_call_spec spec = {.method = "GET",
-                                        .url = url,
-                                        .headers =
-                                            (const char *const[]){"Range: bytes=0-999", NULL},
-                                        .timeout_ms = PATIENCE_MS};
-    while (times--) {
+    const char *const headers[] = {"Range: bytes=0-999", NULL};
+    const struct http_call_spec spec = {
+        .method = "GET", .url = url, .headers = headers, .timeout_ms = PATIENCE_MS};
+    for (unsigned i = 0; i < times; i++) {
         ck_assert_int_eq(http_fetch(fetcher, &spec), ST_OK);
         ck_assert(body_is(object, 1000));
     }
@@ -184,75 +219,87 @@ static void read_first_fragment(const char *url, unsigned times)
 
 START_TEST(test_a_slow_disk_is_avoided_for_a_while)
 {
-    struct buf url = BUF_INIT;
-    fake_ms = loop_now_ms() + 3600 * UINT64_C(1000); /* This also postpones the real timeouts. */
-    volume_make_dir();
-    volume_start_with(&disk_unsynced, NULL);
-    store_object(&url);
-    ck_assert_int_eq(ask("PUT", "/sv01/54/a9/L2s=.1of2+1", object, WIDTH, NULL), 201);
+    enum {
+        REQUESTS = 10,
+        READS_UNTIL_AVOIDED = 2,
+        FORGOTTEN_AFTER_MS = 30000,
+        HOUR_MS = 3600 * 1000
+    };
+    fake_ms = loop_now_ms() + HOUR_MS; /* This also postpones the real timeouts. */
+    start_empty_volume();
+    SCOPED_BUF url = BUF_INIT;
+    store_object_without_first_fragment(&url);
+    /* The slow disk gets fragment 1. */
+    ck_assert_int_eq(ask("PUT", "/sv01/54/a9/L2s=.1of2+1", object, FRAGMENT_SIZE, NULL), 201);
 
-    /* Two long waits in a row make a source slow (slow_sources.h). Only the first 2 of 10 requests
-     * therefore read sv01, and the others compute its fragment from the parity. */
-    read_first_fragment(buf_text(&url), 10);
-    ck_assert_uint_eq(slow_reads, 2);
+    /* Two long waits in a row make a source slow (slow_sources.h). The later requests avoid sv01,
+     * and compute its fragment from the parity. */
+    read_first_fragment(buf_text(&url), REQUESTS);
+    ck_assert_uint_eq(slow_reads, READS_UNTIL_AVOIDED);
 
-    /* The waits are forgotten after 30 seconds, so it takes 2 more reads to avoid sv01 again. */
-    fake_ms += 30000;
-    read_first_fragment(buf_text(&url), 10);
-    ck_assert_uint_eq(slow_reads, 4);
+    /* Once the waits are forgotten, it takes as many reads to avoid sv01 again. */
+    slow_reads = 0;
+    fake_ms += FORGOTTEN_AFTER_MS;
+    read_first_fragment(buf_text(&url), REQUESTS);
+    ck_assert_uint_eq(slow_reads, READS_UNTIL_AVOIDED);
 
-    /* Without the parity fragment, the request needs the slow disk, and reads it once more. */
+    /* Without the parity fragment, a request needs the slow disk, and reads it. */
+    slow_reads = 0;
     ck_assert_int_eq(ask_plain("DELETE", PATH ".3of2+1"), 204);
     read_first_fragment(buf_text(&url), 1);
-    ck_assert_uint_eq(slow_reads, 5);
+    ck_assert_uint_eq(slow_reads, 1);
 
-    buf_free(&url);
-    volume_stop();
-    volume_remove_dir();
+    remove_volume();
     fake_ms = 0;
 }
 END_TEST
 
-START_TEST(test_a_failure_names_replicas_or_fragments)
+START_TEST(test_a_failure_to_gather_from_replicas_speaks_of_replicas)
 {
-    static const struct {
-        const char *name, *code, *summary, *detail, *wrong_word;
-        bool has_second_source;
-    } rows[] = {
-        /* The code 1-0 says that the sources are replicas. The first source is missing in both
-         * rows. */
-        {"replicas", "1-0", "intact in no replica", "; replica at 127.0.0.1:", "fragment", false},
-        {"fragments", "2-1", "fewer than 2 fragments", "; fragment 1 at 127.0.0.1:", "replica",
-         true},
-    };
+    start_empty_volume();
+    /* The code 1-0 says that the sources are replicas. The only replica is missing. */
+    SCOPED_BUF path = BUF_INIT;
+    buf_addf(&path, PATH "?gather=1-0-%d&md5=%s", OBJECT_SIZE,
+             md5_of(object, OBJECT_SIZE, object_md5));
+    list_fragment(&path, 1, "sv01", object, OBJECT_SIZE);
 
-    volume_make_dir();
-    volume_start_with(&disk_unsynced, NULL);
+    ck_assert_int_eq(ask_plain("GET", buf_text(&path)), 503);
 
-    FOR_EACH (row, rows) {
-        SCOPED_BUF path = BUF_INIT;
-        buf_addf(&path, PATH "?gather=%s-%d&md5=%s", row->code, SIZE, md5_of(object, SIZE, proof));
-        add_source(&path, 1, object, SIZE);
-        if (row->has_second_source)
-            add_source(&path, 2, object + WIDTH, SIZE - WIDTH);
-        ck_row(ask_plain("GET", buf_text(&path)) == 503);
-        ck_row(body_has(row->summary) && body_has(row->detail) && !body_has(row->wrong_word));
-    }
+    ck_assert(body_has("intact in no replica"));
+    ck_assert(body_has("; replica at 127.0.0.1:"));
+    ck_assert(!body_has("fragment"));
+    remove_volume();
+}
+END_TEST
 
-    volume_stop();
-    volume_remove_dir();
+START_TEST(test_a_failure_to_gather_from_fragments_speaks_of_fragments)
+{
+    start_empty_volume();
+    /* The object needs two fragments, but only fragment 2 exists. */
+    SCOPED_BUF path = BUF_INIT;
+    buf_addf(&path, PATH "?gather=2-1-%d&md5=%s", OBJECT_SIZE,
+             md5_of(object, OBJECT_SIZE, object_md5));
+    list_fragment(&path, 1, "sv01", object, OBJECT_SIZE);
+    store_and_list_fragment(&path, 2, object + FRAGMENT_SIZE, OBJECT_SIZE - FRAGMENT_SIZE);
+
+    ck_assert_int_eq(ask_plain("GET", buf_text(&path)), 503);
+
+    ck_assert(body_has("fewer than 2 fragments"));
+    ck_assert(body_has("; fragment 1 at 127.0.0.1:"));
+    ck_assert(!body_has("replica"));
+    remove_volume();
 }
 END_TEST
 
 int main(void)
 {
-    static const TTest *none[1];
-    Suite *suite = suite_create("volume gather");
-    tcase_add_loop_test(suite_case(suite, "no memory", none), test_each_allocation_fails, 0,
-                        sizeof goals / sizeof *goals);
-    (void)suite_case(suite, "slow",
-                     (const TTest *const[]){test_a_slow_disk_is_avoided_for_a_while, NULL});
-    (void)suite_case(suite, "messages",
-                     (const TTest *const[]){test_a_failure_names_replicas_or_fragments, NULL});
+    const TTest *const tests[] = {test_a_slow_disk_is_avoided_for_a_while,
+                                  test_a_failure_to_gather_from_replicas_speaks_of_replicas,
+                                  test_a_failure_to_gather_from_fragments_speaks_of_fragments,
+                                  NULL};
+    Suite *suite = suite_create("volume_gather");
+    TCase *tcase = suite_case(suite, "gather", tests);
+    tcase_add_loop_test(tcase, test_a_failed_allocation_affects_only_its_request, 0,
+                        ROW_COUNT(goals));
     return suite_run(suite);
 }

@@ -10,110 +10,149 @@
 
 #include "common/access/accounts/account_request.h"
 #include "common/access/accounts/credentials.h"
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 
-START_TEST(any_text_survives_the_line)
+/* Sets a detail to between one and four random pieces, most of which have a meaning in a line. */
+static void set_random_detail(struct account_text *account, enum account_detail detail,
+                              unsigned *seed)
 {
     static const char *const pieces[] = {"a", " ", "\n",       "%",       "%41",         "#",
                                          "=", "+", "\xc2\xa0", " #+keys", " parent=root"};
-    static const enum account_detail free_text[] = {DETAIL_PARENT, DETAIL_NAME, DETAIL_DESCRIPTION,
-                                                    DETAIL_DOCUMENT};
+    SCOPED_BUF text = BUF_INIT;
+    int count = 1 + rand_r(seed) % 4;
+    for (int i = 0; i < count; i++)
+        buf_adds(&text, pieces[rand_r(seed) % ROW_COUNT(pieces)]);
+    account_text_set(account, detail, text.data);
+}
 
+START_TEST(any_text_survives_the_line)
+{
+    static const uint64_t expiries_ms[] = {0, 5000, 10000}; /* 0 means never. */
     unsigned seed = 7;
-    for (uint64_t round = 0; round < 500; round++) {
-        struct account_text given = {.expires_ms = round % 3 * 5000}, read = {0};
-        struct buf line = BUF_INIT, text = BUF_INIT;
+    for (int round = 0; round < 500; round++) {
+        struct account_text given = {.expires_ms = expiries_ms[round % ROW_COUNT(expiries_ms)]};
         buf_adds(&given.secret, "secret");
+        set_random_detail(&given, DETAIL_PARENT, &seed);
+        set_random_detail(&given, DETAIL_NAME, &seed);
+        set_random_detail(&given, DETAIL_DESCRIPTION, &seed);
+        set_random_detail(&given, DETAIL_DOCUMENT, &seed);
 
-        for (size_t i = 0; i < sizeof free_text / sizeof *free_text; i++) {
-            for (int n = 1 + rand_r(&seed) % 4; n-- > 0;)
-                buf_adds(&text, pieces[(size_t)rand_r(&seed) % (sizeof pieces / sizeof *pieces)]);
-            account_text_set(&given, free_text[i], text.data);
-            buf_clear(&text);
-        }
-
-        account_text_compose(&line, "job", &given, &given);
         /* A line with details looks expired, so that releases without details refuse the access
          * key. */
+        SCOPED_BUF line = BUF_INIT;
+        account_text_compose(&line, "job", &given, &given);
         ck_assert(strstr(line.data, "job secret download,expires=1970-") == line.data);
 
-        ck_assert_msg(account_request_read_line(&read, line.data, &text), "%s", line.data);
-        ck_assert(read.permissions == RIGHT_POLICY && read.expires_ms == given.expires_ms);
-        for (enum account_detail i = 0; i < DETAIL_COUNT; i++)
-            ck_assert_pstr_eq(read.details[i], given.details[i]);
+        /* This release reads the real expiry and the details back. */
+        struct account_text parsed = {0};
+        SCOPED_BUF why = BUF_INIT;
+        ck_assert_msg(account_request_read_line(&parsed, line.data, &why), "%s", line.data);
+        ck_assert_uint_eq(parsed.permissions, RIGHT_POLICY);
+        ck_assert_uint_eq(parsed.expires_ms, given.expires_ms);
+        for (enum account_detail detail = 0; detail < DETAIL_COUNT; detail++)
+            ck_assert_pstr_eq(parsed.details[detail], given.details[detail]);
 
         account_text_free(&given);
-        account_text_free(&read);
-        buf_free(&line);
-        buf_free(&text);
+        account_text_free(&parsed);
     }
 }
 END_TEST
 
 /* Stands in for the parser of policies, and accepts any document except "invalid". */
-static void *parse(const char *document, const char *dialect UNUSED)
+static void *parse_policy(const char *document, const char *dialect UNUSED)
 {
     return strcmp(document, "invalid") == 0 ? NULL : strdup(document);
 }
 
-START_TEST(corrupt_references_grant_nothing)
+static const struct policy_reader reader = {parse_policy, free};
+
+static void load(struct credentials *set, const char *text)
 {
-    static const struct policy_reader reader = {parse, free};
-    static const char *const names[] = {"missing", "invalid", "orphan", "loop", "of-policy"};
-    struct credentials *set = credentials_new(&reader);
-    struct buf lines = BUF_INIT;
-    struct account *a;
-
-    buf_adds(&lines, "missing s admin #+iam policies=readwrite,gone\n"
-                     "invalid s admin #+iam policies=readwrite,bad\n"
-                     "orphan s admin #+iam parent=gone\n"
-                     "loop s admin #+iam parent=loop\n"
-                     "of-policy s admin #+iam parent=policy#readwrite\n"
-                     "policy#bad s admin #+iam document=invalid\n");
+    SCOPED_BUF lines = BUF_INIT;
+    buf_adds(&lines, text);
     ck_assert(credentials_replace(set, &lines, NULL));
+}
 
-    /* A policy cannot be used as an access key. */
-    ck_assert(!credentials_find(set, "policy#readwrite", &a));
+/* "readwrite" is a built-in policy. Nothing has the name "gone". */
+static const char corrupt_references[] = "missing s admin #+iam policies=readwrite,gone\n"
+                                         "invalid s admin #+iam policies=readwrite,bad\n"
+                                         "orphan s admin #+iam parent=gone\n"
+                                         "loop s admin #+iam parent=loop\n"
+                                         "of-policy s admin #+iam parent=policy#readwrite\n"
+                                         "policy#bad s admin #+iam document=invalid\n";
 
-    /* Each account with a broken reference is expired, or is restricted without a policy. */
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++) {
-        ck_assert(credentials_find(set, names[i], &a) && !account_may(a, RIGHT_ADMIN, "/", 1));
-        ck_assert(credentials_have_expired(set, a, 0) ||
-                  (account_is_restricted(a) && !account_policy(a, 0)));
-        account_release(a);
-    }
+START_TEST(a_policy_cannot_be_used_as_an_access_key)
+{
+    struct credentials *set = credentials_new(&reader);
+    load(set, corrupt_references);
+
+    struct account *account;
+    ck_assert(!credentials_find(set, "policy#readwrite", &account));
 
     credentials_free(set);
-    buf_free(&lines);
 }
 END_TEST
 
+START_TEST(corrupt_references_grant_nothing)
+{
+    static const struct {
+        const char *name;
+        const char *access_key;
+    } rows[] = {
+        {"a policy is missing", "missing"},      {"a policy is invalid", "invalid"},
+        {"the parent is missing", "orphan"},     {"the account is its own parent", "loop"},
+        {"the parent is a policy", "of-policy"},
+    };
+    struct credentials *set = credentials_new(&reader);
+    load(set, corrupt_references);
+
+    FOR_EACH (row, rows) {
+        struct account *account;
+        ck_row(credentials_find(set, row->access_key, &account));
+        ck_row(!account_may(account, RIGHT_ADMIN, "/", strlen("/")));
+
+        /* Either state denies every request. */
+        bool has_expired = credentials_have_expired(set, account, 0);
+        bool lacks_needed_policy = account_is_restricted(account) && !account_policy(account, 0);
+        ck_row(has_expired || lacks_needed_policy);
+        account_release(account);
+    }
+
+    credentials_free(set);
+}
+END_TEST
+
+/* The service account "job" belongs to the user "ann", whose policy has this document. */
+#define JOB_OF_ANN(document)                                                                       \
+    "job s read #+iam parent=ann\n"                                                                \
+    "ann s read #+iam policies=p\n"                                                                \
+    "policy#p s read #+iam document=" document
+
 START_TEST(a_change_of_the_parents_policy_is_noticed)
 {
-    static const struct policy_reader reader = {parse, free};
     struct credentials *set = credentials_new(&reader);
-    struct buf lines = BUF_INIT;
+    load(set, JOB_OF_ANN("text"));
     struct account *job = NULL;
-    buf_adds(&lines, "job s read #+iam parent=ann\nann s read #+iam policies=p\npolicy#p s read "
-                     "#+iam document=text");
-    ck_assert(credentials_replace(set, &lines, NULL) && credentials_find(set, "job", &job));
+    ck_assert(credentials_find(set, "job", &job));
 
-    /* A reload changes nothing for the service account until its parent's policy differs. */
-    ck_assert(credentials_replace(set, &lines, NULL) && credentials_still_have(set, job));
-    buf_adds(&lines, "-changed"); /* This extends the document, which ends the last line. */
-    ck_assert(credentials_replace(set, &lines, NULL) && !credentials_still_have(set, job));
+    /* A reload of the same lines leaves the service account as it is. */
+    load(set, JOB_OF_ANN("text"));
+    ck_assert(credentials_still_have(set, job));
+
+    load(set, JOB_OF_ANN("text-changed"));
+    ck_assert(!credentials_still_have(set, job));
 
     account_release(job);
     credentials_free(set);
-    buf_free(&lines);
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {any_text_survives_the_line, corrupt_references_grant_nothing,
-                                  a_change_of_the_parents_policy_is_noticed, NULL};
-    Suite *suite = suite_create("account_details");
+    const TTest *const tests[] = {
+        any_text_survives_the_line, a_policy_cannot_be_used_as_an_access_key,
+        corrupt_references_grant_nothing, a_change_of_the_parents_policy_is_noticed, NULL};
+    Suite *suite = suite_create("common_account_details");
     suite_case(suite, "details", tests);
     return suite_run(suite);
 }
