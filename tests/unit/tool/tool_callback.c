@@ -1,9 +1,9 @@
 /*
  * The redirect URI of the console's single sign-on, for each setting and address in the browser.
  *
- * The *setting* is the master's redirect URI, which is empty, a path or a URL, and is the name of
- * each row. Its path must end with /sign-in/callback, or with MinIO's /oauth_callback, and must be
- * safe as the path of a cookie.
+ * The *setting* is the master's redirect URI, which is empty, a path or a URL. Its path must end
+ * with /sign-in/callback, or with MinIO's /oauth_callback, and must be safe as the path of a
+ * cookie. callback_locate() returns the reason for refusing a setting, or NULL.
  */
 #include <string.h>
 
@@ -13,30 +13,100 @@
 START_TEST(a_valid_setting_gives_the_uri_and_its_path)
 {
     static const struct {
-        const char *name, *host; /* `host` is the browser's Host header. */
-        bool secure;             /* The browser uses TLS. */
-        bool is_elsewhere;       /* The URI's host or port differs from the browser's. */
-        const char *path, *uri;  /* Without `uri`, the setting is sent unchanged. */
+        const char *name;
+        const char *setting;
+        const char *browser_host; /* The Host header. */
+        bool browser_uses_tls;
+
+        /* The expected results: */
+        const char *uri;
+        const char *path;
+        bool is_fixed;     /* The URI is the setting, whatever the browser's address. */
+        bool is_elsewhere; /* The URI's host or port differs from the browser's. */
     } rows[] = {
-        {"", "a:1", false, false, "/sign-in/callback", "http://a:1/sign-in/callback"},
-        {"/oauth_callback", "[::1]", true, false, "/oauth_callback",
-         "https://[::1]/oauth_callback"},
-        {"/oauth_callback/", "a_b", false, false, "/oauth_callback", "http://a_b/oauth_callback/"},
-        {"HTTPS://A:443/oauth_callback", "a", true, false, "/oauth_callback", NULL},
-        {"http://a/ui/sign-in/callback/?x=1", "a:80", false, false, "/ui/sign-in/callback", NULL},
-        {"http://a//oauth_callback", "a", false, false, "//oauth_callback", NULL},
-        {"http://localhost:1/oauth_callback", "127.0.0.1:1", false, true, "/oauth_callback", NULL},
-        {"http://a:2/oauth_callback", "a:1", false, true, "/oauth_callback", NULL},
-        {"https://a/oauth_callback", "a", false, true, "/oauth_callback", NULL},
-        {"https://a/oauth_callback", "a.", true, true, "/oauth_callback", NULL},
-        {"https://a/oauth_callback", "", true, true, "/oauth_callback", NULL},
+        {.name = "no setting",
+         .setting = "",
+         .browser_host = "a:1",
+         .path = "/sign-in/callback",
+         .uri = "http://a:1/sign-in/callback"},
+        {.name = "a path",
+         .setting = "/oauth_callback",
+         .browser_host = "[::1]",
+         .browser_uses_tls = true,
+         .path = "/oauth_callback",
+         .uri = "https://[::1]/oauth_callback"},
+        {.name = "a path with a final slash",
+         .setting = "/oauth_callback/",
+         .browser_host = "a_b",
+         .path = "/oauth_callback",
+         .uri = "http://a_b/oauth_callback/"},
+        {.name = "capitals and the default port",
+         .setting = "HTTPS://A:443/oauth_callback",
+         .browser_host = "a",
+         .browser_uses_tls = true,
+         .path = "/oauth_callback",
+         .uri = "HTTPS://A:443/oauth_callback",
+         .is_fixed = true},
+        {.name = "a prefix and a query",
+         .setting = "http://a/ui/sign-in/callback/?x=1",
+         .browser_host = "a:80",
+         .path = "/ui/sign-in/callback",
+         .uri = "http://a/ui/sign-in/callback/?x=1",
+         .is_fixed = true},
+        {.name = "a double slash",
+         .setting = "http://a//oauth_callback",
+         .browser_host = "a",
+         .path = "//oauth_callback",
+         .uri = "http://a//oauth_callback",
+         .is_fixed = true},
+        {.name = "another name for the host",
+         .setting = "http://localhost:1/oauth_callback",
+         .browser_host = "127.0.0.1:1",
+         .is_elsewhere = true,
+         .path = "/oauth_callback",
+         .uri = "http://localhost:1/oauth_callback",
+         .is_fixed = true},
+        {.name = "another port",
+         .setting = "http://a:2/oauth_callback",
+         .browser_host = "a:1",
+         .is_elsewhere = true,
+         .path = "/oauth_callback",
+         .uri = "http://a:2/oauth_callback",
+         .is_fixed = true},
+        {.name = "another default port",
+         .setting = "https://a/oauth_callback",
+         .browser_host = "a",
+         .is_elsewhere = true,
+         .path = "/oauth_callback",
+         .uri = "https://a/oauth_callback",
+         .is_fixed = true},
+        {.name = "a host with a final dot",
+         .setting = "https://a/oauth_callback",
+         .browser_host = "a.",
+         .browser_uses_tls = true,
+         .is_elsewhere = true,
+         .path = "/oauth_callback",
+         .uri = "https://a/oauth_callback",
+         .is_fixed = true},
+        {.name = "an empty Host header",
+         .setting = "https://a/oauth_callback",
+         .browser_host = "",
+         .browser_uses_tls = true,
+         .is_elsewhere = true,
+         .path = "/oauth_callback",
+         .uri = "https://a/oauth_callback",
+         .is_fixed = true},
     };
 
     FOR_EACH (row, rows) {
         struct callback callback = {0};
-        ck_row(!callback_locate(&callback, row->name, row->host, row->secure));
-        ck_assert_str_eq(callback.uri.data, row->uri ? row->uri : row->name);
-        ck_row(callback.is_fixed == !row->uri && callback.is_elsewhere == row->is_elsewhere);
+        const char *refusal =
+            callback_locate(&callback, row->setting, row->browser_host, row->browser_uses_tls);
+
+        ck_row(refusal == NULL);
+        ck_assert_str_eq(callback.uri.data, row->uri);
+        ck_row(callback.is_fixed == row->is_fixed);
+        ck_row(callback.is_elsewhere == row->is_elsewhere);
         ck_row(callback.path_len == (int)strlen(row->path));
         ck_row(!strncmp(callback.path, row->path, strlen(row->path)));
         buf_free(&callback.uri);
@@ -48,21 +118,26 @@ START_TEST(an_invalid_setting_is_refused)
 {
     static const struct {
         const char *name;
-    } rows[] = {{"/"},
-                {"/my_oauth_callback"},
-                {"/oauth_callback/x"},
-                {"/?/oauth_callback"},
-                {"/#/oauth_callback"},
-                {"/;Domain=b/oauth_callback"},
-                {"/\r\nX:/oauth_callback"},
-                {"a/oauth_callback"},
-                {"http://oauth_callback"},
-                {"javascript://a/oauth_callback"}};
+        const char *setting;
+    } rows[] = {
+        {.name = "no callback", .setting = "/"},
+        {.name = "a longer last segment", .setting = "/my_oauth_callback"},
+        {.name = "a further segment", .setting = "/oauth_callback/x"},
+        {.name = "in the query", .setting = "/?/oauth_callback"},
+        {.name = "in the fragment", .setting = "/#/oauth_callback"},
+        {.name = "a cookie attribute", .setting = "/;Domain=b/oauth_callback"},
+        {.name = "a line break", .setting = "/\r\nX:/oauth_callback"},
+        {.name = "a relative path", .setting = "a/oauth_callback"},
+        {.name = "as the host", .setting = "http://oauth_callback"},
+        {.name = "another scheme", .setting = "javascript://a/oauth_callback"},
+    };
 
     FOR_EACH (row, rows) {
         struct callback callback = {0};
-        /* The function returns the reason for a refusal, or NULL. */
-        ck_row(callback_locate(&callback, row->name, "a", false));
+        const bool browser_uses_tls = false;
+        const char *refusal = callback_locate(&callback, row->setting, "a", browser_uses_tls);
+
+        ck_row(refusal != NULL);
         buf_free(&callback.uri);
     }
 }
@@ -72,7 +147,7 @@ int main(void)
 {
     const TTest *const tests[] = {a_valid_setting_gives_the_uri_and_its_path,
                                   an_invalid_setting_is_refused, NULL};
-    Suite *suite = suite_create("tool/callback");
+    Suite *suite = suite_create("tool_callback");
     (void)suite_case(suite, "callback", tests);
     return suite_run(suite);
 }

@@ -4,6 +4,7 @@
 
 #include "common/base/buf.h"
 #include "common/base/options/options.h"
+#include "tests/unit/rows.h"
 #include "tests/unit/suite.h"
 #include "tools/larder/service/conf_edit.h"
 
@@ -12,34 +13,117 @@
 START_TEST(an_edit_changes_only_its_lines)
 {
     static const struct {
+        const char *name;
         void (*edit)(struct buf *text, const char *name, const char *value);
-        const char *name, *value, *before, *after;
+        const char *option, *value;
+        const char *before, *after; /* The text of the file. */
     } cases[] = {
-        {conf_edit_add, "dir", "/b", "", "dir = /b\n"},
-        {conf_edit_add, "dir", "/b", "# x\ndir=/a\n\nrelay", "# x\ndir=/a\ndir = /b\n\nrelay"},
-        {conf_edit_add, "dir", "/b", "# dir = /c\r\nDIR = /a",
-         "# dir = /c\r\nDIR = /a\r\ndir = /b\r\n"},
-        {conf_edit_add, "dir", "/b #2", "relay", "relay\ndir = \"/b #2\"\n"},
-        {conf_edit_remove, "dir", "/b", "dir = /a, /b ,/bb\nrelay\n", "dir = /a,/bb\nrelay\n"},
-        {conf_edit_remove, "dir", "/b", "dir  =  /a\ndir = /b\n", "dir  =  /a\n"},
-        {conf_edit_remove, "dir", "/b", "dir = \"/a#1,/b\" # x\n", "# x\ndir = \"/a#1\"\n"},
-        {conf_edit_remove, "dir", "/b", "dir = '/a', '/b'\n", "dir = /a\n"},
-        {conf_edit_remove, "dir", "/b", "access-log-dir = /b\n", "access-log-dir = /b\n"},
-        {conf_edit_remove, "secret", NULL, "secret =\nsecret = /s # x\n", "# x\n"},
-        {conf_edit_set, "listen", "::", "listen = a\nrelay\nListen=b\n#\n",
-         "relay\nlisten = ::\n#\n"},
-        {conf_edit_set, "listen", "::", "# listen = a\n", "# listen = a\nlisten = ::\n"},
-        {conf_edit_put, "cors", "a,b", "cors = c\nrelay\nCORS=d,e\n#\n", "relay\ncors = a,b\n#\n"},
-        {conf_edit_put, "relay", "on", "no-relay # a=b\n# relay\n", "# a=b\nrelay = on\n# relay\n"},
-        {conf_edit_put, "relay", "off", "relay = yes\r\nrelay\r\ntls", "relay = off\r\ntls"},
-        {conf_edit_put, "name", "", "name = a\n", "name = \n"},
+        {.name = "add to an empty file",
+         .edit = conf_edit_add,
+         .option = "dir",
+         .value = "/b",
+         .before = "",
+         .after = "dir = /b\n"},
+        {.name = "add after the last line of the option",
+         .edit = conf_edit_add,
+         .option = "dir",
+         .value = "/b",
+         .before = "# x\ndir=/a\n\nrelay",
+         .after = "# x\ndir=/a\ndir = /b\n\nrelay"},
+        {.name = "add with CRLF line ends",
+         .edit = conf_edit_add,
+         .option = "dir",
+         .value = "/b",
+         .before = "# dir = /c\r\nDIR = /a",
+         .after = "# dir = /c\r\nDIR = /a\r\ndir = /b\r\n"},
+        {.name = "add a value that needs quotes",
+         .edit = conf_edit_add,
+         .option = "dir",
+         .value = "/b #2",
+         .before = "relay",
+         .after = "relay\ndir = \"/b #2\"\n"},
+        {.name = "remove from a list",
+         .edit = conf_edit_remove,
+         .option = "dir",
+         .value = "/b",
+         .before = "dir = /a, /b ,/bb\nrelay\n",
+         .after = "dir = /a,/bb\nrelay\n"},
+        {.name = "remove a line",
+         .edit = conf_edit_remove,
+         .option = "dir",
+         .value = "/b",
+         .before = "dir  =  /a\ndir = /b\n",
+         .after = "dir  =  /a\n"},
+        {.name = "remove from a quoted list",
+         .edit = conf_edit_remove,
+         .option = "dir",
+         .value = "/b",
+         .before = "dir = \"/a#1,/b\" # x\n",
+         .after = "# x\ndir = \"/a#1\"\n"},
+        {.name = "remove a quoted item",
+         .edit = conf_edit_remove,
+         .option = "dir",
+         .value = "/b",
+         .before = "dir = '/a', '/b'\n",
+         .after = "dir = /a\n"},
+        {.name = "remove ignores a longer name",
+         .edit = conf_edit_remove,
+         .option = "dir",
+         .value = "/b",
+         .before = "access-log-dir = /b\n",
+         .after = "access-log-dir = /b\n"},
+        {.name = "remove every value",
+         .edit = conf_edit_remove,
+         .option = "secret",
+         .value = NULL,
+         .before = "secret =\nsecret = /s # x\n",
+         .after = "# x\n"},
+        {.name = "set replaces all lines",
+         .edit = conf_edit_set,
+         .option = "listen",
+         .value = "::",
+         .before = "listen = a\nrelay\nListen=b\n#\n",
+         .after = "relay\nlisten = ::\n#\n"},
+        {.name = "set ignores a comment",
+         .edit = conf_edit_set,
+         .option = "listen",
+         .value = "::",
+         .before = "# listen = a\n",
+         .after = "# listen = a\nlisten = ::\n"},
+        {.name = "put a list",
+         .edit = conf_edit_put,
+         .option = "cors",
+         .value = "a,b",
+         .before = "cors = c\nrelay\nCORS=d,e\n#\n",
+         .after = "relay\ncors = a,b\n#\n"},
+        {.name = "put replaces no-NAME",
+         .edit = conf_edit_put,
+         .option = "relay",
+         .value = "on",
+         .before = "no-relay # a=b\n# relay\n",
+         .after = "# a=b\nrelay = on\n# relay\n"},
+        {.name = "put replaces a bare NAME",
+         .edit = conf_edit_put,
+         .option = "relay",
+         .value = "off",
+         .before = "relay = yes\r\nrelay\r\ntls",
+         .after = "relay = off\r\ntls"},
+        {.name = "put an empty value",
+         .edit = conf_edit_put,
+         .option = "name",
+         .value = "",
+         .before = "name = a\n",
+         .after = "name = \n"},
     };
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+
+    FOR_EACH (row, cases) {
         SCOPED_BUF text = BUF_INIT;
-        buf_adds(&text, cases[i].before);
-        cases[i].edit(&text, cases[i].name, cases[i].value);
-        ck_assert(buf_ok(&text));
-        ck_assert_str_eq(buf_text(&text), cases[i].after);
+        buf_adds(&text, row->before);
+
+        row->edit(&text, row->option, row->value);
+
+        ck_row(buf_ok(&text));
+        ck_assert_str_eq(buf_text(&text), row->after);
     }
 }
 END_TEST
@@ -49,55 +133,89 @@ START_TEST(a_value_cannot_add_items_or_lines)
 {
     static const char *const values[] = {"",    "/a,/b", "/a\nallow-loss", "/a\r", "/a\"",
                                          "/a ", "'/a'"};
-    for (size_t i = 0; i < sizeof values / sizeof *values; i++) {
+    FOR_EACH (value, values) {
         SCOPED_BUF text = BUF_INIT;
-        conf_edit_add(&text, "dir", values[i]);
-        ck_assert_msg(!buf_ok(&text), "'%s' was accepted", values[i]);
+        conf_edit_add(&text, "dir", *value);
+        ck_assert_msg(!buf_ok(&text), "'%s' was accepted", *value);
     }
 }
 END_TEST
 
-START_TEST(a_comment_comes_and_goes)
+static void add_comment(struct buf *text, const char *comment)
+{
+    conf_edit_set_comment(text, comment, true);
+}
+
+static void remove_comment(struct buf *text, const char *comment)
+{
+    conf_edit_set_comment(text, comment, false);
+}
+
+START_TEST(a_comment_is_added_once_and_removed_without_touching_a_longer_one)
 {
     SCOPED_BUF text = BUF_INIT;
     buf_adds(&text, "# disk10\n");
-    ck_assert(!conf_edit_count_comments(&text, "disk1"));
-    conf_edit_set_comment(&text, "disk1", true);
-    conf_edit_set_comment(&text, "disk1", true);
-    ck_assert_str_eq(buf_text(&text), "# disk10\n# disk1\n");
-    ck_assert(conf_edit_count_comments(&text, "disk1"));
-    conf_edit_set_comment(&text, "disk1", false);
-    ck_assert_str_eq(buf_text(&text), "# disk10\n");
+    ck_assert_uint_eq(conf_edit_count_comments(&text, "disk1"), 0);
 
-    /* A comment that ends with a space matches any text after it. */
-    buf_adds(&text, "# remove a\r\n# remove b");
-    ck_assert_uint_eq(conf_edit_count_comments(&text, "remove "), 2);
-    conf_edit_set_comment(&text, "remove ", false);
+    add_comment(&text, "disk1");
+    add_comment(&text, "disk1");
+    ck_assert_str_eq(buf_text(&text), "# disk10\n# disk1\n");
+    ck_assert_uint_eq(conf_edit_count_comments(&text, "disk1"), 1);
+
+    remove_comment(&text, "disk1");
     ck_assert_str_eq(buf_text(&text), "# disk10\n");
 }
 END_TEST
 
-/* Each step adds or removes one path. `listed` has a bit for each path that the file should have,
- * and `found` has one for each path that the parser returns. */
+START_TEST(a_comment_that_ends_with_a_space_matches_any_text_after_it)
+{
+    SCOPED_BUF text = BUF_INIT;
+    buf_adds(&text, "# disk10\n# remove a\r\n# remove b");
+    ck_assert_uint_eq(conf_edit_count_comments(&text, "remove "), 2);
+
+    remove_comment(&text, "remove ");
+
+    ck_assert_str_eq(buf_text(&text), "# disk10\n");
+}
+END_TEST
+
+static size_t count_occurrences(const struct option_list *list, const char *path)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < list->count; i++)
+        if (strcmp(list->items[i], path) == 0)
+            count++;
+    return count;
+}
+
+/* The file begins with all paths. Each step removes a random path, or adds it if it is absent. */
 START_TEST(the_parser_agrees_after_random_edits)
 {
     static const char *const paths[] = {"/a", "/a b", "/a #b", "/it's", "/a=b"};
-    enum { PATHS = sizeof paths / sizeof *paths, ALL = (1U << PATHS) - 1 };
+    enum { PATHS = ROW_COUNT(paths) };
     struct option_list dirs = {0};
     const struct option_spec spec = {
         .name = "dir", .kind = OPTION_LIST, .target = &dirs, .argument = "DIR"};
     const struct option_program program = {.name = "test", .options = &spec, .count = 1};
-    for (unsigned round = 0, seed = 1; round < 50; round++) {
+    unsigned seed = 1;
+
+    for (unsigned round = 0; round < 50; round++) {
         SCOPED_BUF text = BUF_INIT;
         buf_adds(&text, "dir = \"/a,/a b, /a #b,/it's,/a=b\" # disks");
-        for (unsigned step = 0, listed = ALL; step < 20; step++) {
-            unsigned chosen = (unsigned)rand_r(&seed) % PATHS, found = 0;
-            listed ^= 1U << chosen;
-            (listed >> chosen & 1 ? conf_edit_add : conf_edit_remove)(&text, "dir", paths[chosen]);
+        bool is_removed[PATHS] = {false};
+
+        for (unsigned step = 0; step < 20; step++) {
+            unsigned chosen = (unsigned)rand_r(&seed) % PATHS;
+            if (is_removed[chosen])
+                conf_edit_add(&text, "dir", paths[chosen]);
+            else
+                conf_edit_remove(&text, "dir", paths[chosen]);
+            is_removed[chosen] = !is_removed[chosen];
+
+            /* The parser fills `dirs`. */
             ck_assert(options_config(&program, buf_text(&text), text.len, "test"));
-            for (size_t i = 0; i < dirs.count * PATHS; i++)
-                found += (unsigned)!strcmp(dirs.items[i / PATHS], paths[i % PATHS]) << i % PATHS;
-            ck_assert_uint_eq(found, listed);
+            for (size_t i = 0; i < PATHS; i++)
+                ck_assert_uint_eq(count_occurrences(&dirs, paths[i]), is_removed[i] ? 0 : 1);
             ck_assert_ptr_nonnull(strstr(buf_text(&text), "# disks"));
             options_free(&program);
         }
@@ -107,10 +225,13 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {an_edit_changes_only_its_lines, a_value_cannot_add_items_or_lines,
-                                  a_comment_comes_and_goes, the_parser_agrees_after_random_edits,
+    const TTest *const tests[] = {an_edit_changes_only_its_lines,
+                                  a_value_cannot_add_items_or_lines,
+                                  a_comment_is_added_once_and_removed_without_touching_a_longer_one,
+                                  a_comment_that_ends_with_a_space_matches_any_text_after_it,
+                                  the_parser_agrees_after_random_edits,
                                   NULL};
-    Suite *suite = suite_create("conf_edit");
+    Suite *suite = suite_create("tool_conf_edit");
     (void)suite_case(suite, "conf_edit", tests);
     return suite_run(suite);
 }

@@ -17,99 +17,193 @@
 START_TEST(the_unit_limits_the_paths)
 {
     static const struct {
+        const char *name;
         const char *path, *writable;
-        bool expected;
+        bool is_allowed;
     } cases[] = {
-        {"/mnt/a", "-/srv -/mnt", true},
-        {"/mnt", "/mnt/", true},
-        {"/mnt2/a", "-/mnt", false},
-        {"/data", "", false},
-        {"/data", "/srv /", true},
-        {"/data", "- ", false},
-        {"/my disks/a", "\"-/my disks\" /srv", true},
-        {"/my/a", "\"-/my disks\"", false},
-        {"/srv/a", "\"/my disks\" -+/srv", true},
+        {.name = "below the second directory",
+         .path = "/mnt/a",
+         .writable = "-/srv -/mnt",
+         .is_allowed = true},
+        {.name = "the directory itself", .path = "/mnt", .writable = "/mnt/", .is_allowed = true},
+        {.name = "a longer name", .path = "/mnt2/a", .writable = "-/mnt", .is_allowed = false},
+        {.name = "an empty list", .path = "/data", .writable = "", .is_allowed = false},
+        {.name = "the root directory", .path = "/data", .writable = "/srv /", .is_allowed = true},
+        {.name = "a prefix without a path", .path = "/data", .writable = "- ", .is_allowed = false},
+        {.name = "a quoted directory",
+         .path = "/my disks/a",
+         .writable = "\"-/my disks\" /srv",
+         .is_allowed = true},
+        {.name = "the first word of a quoted directory",
+         .path = "/my/a",
+         .writable = "\"-/my disks\"",
+         .is_allowed = false},
+        {.name = "both prefixes",
+         .path = "/srv/a",
+         .writable = "\"/my disks\" -+/srv",
+         .is_allowed = true},
     };
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
-        ck_assert_msg(disk_rules_is_writable(cases[i].path, cases[i].writable) == cases[i].expected,
-                      "case %zu", i);
+    FOR_EACH (row, cases)
+        ck_row(disk_rules_is_writable(row->path, row->writable) == row->is_allowed);
 }
 END_TEST
 
-/* Each path is on the root file system, and `expected` says that its disk seems not to be mounted.
- * A mounted neighbor is another directory of the machine that is on another file system. The
- * service's own state directory is never suspected. */
+/* Each path is on the root file system. A mounted neighbor is another directory of the machine that
+ * is on another file system. The service's own state directory is never suspected. */
 START_TEST(the_root_file_system_suggests_a_missing_mount)
 {
     static const struct {
+        const char *name;
         const char *path;
-        bool has_mounted_neighbor, expected;
+        bool has_mounted_neighbor;
+        bool seems_unmounted;
     } cases[] = {
-        {"/mnt/disk1/larder", false, true},     {"/media/usb", false, true},
-        {"/srv/larder", false, false},          {"/srv/larder", true, true},
-        {"/var/lib/larder/store", true, false},
+        {.name = "below /mnt",
+         .path = "/mnt/disk1/larder",
+         .has_mounted_neighbor = false,
+         .seems_unmounted = true},
+        {.name = "below /media",
+         .path = "/media/usb",
+         .has_mounted_neighbor = false,
+         .seems_unmounted = true},
+        {.name = "elsewhere",
+         .path = "/srv/larder",
+         .has_mounted_neighbor = false,
+         .seems_unmounted = false},
+        {.name = "elsewhere, beside a mounted disk",
+         .path = "/srv/larder",
+         .has_mounted_neighbor = true,
+         .seems_unmounted = true},
+        {.name = "the state directory",
+         .path = "/var/lib/larder/store",
+         .has_mounted_neighbor = true,
+         .seems_unmounted = false},
     };
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
-        ck_assert_msg(disk_rules_seems_unmounted(cases[i].path, cases[i].has_mounted_neighbor) ==
-                          cases[i].expected,
-                      "case %zu", i);
+    FOR_EACH (row, cases)
+        ck_row(disk_rules_seems_unmounted(row->path, row->has_mounted_neighbor) ==
+               row->seems_unmounted);
 }
 END_TEST
 
-/* The three bits are the signs of missing replicas: a replaced disk whose keys are not all flagged
- * yet, and the two counts of under-replicated keys. Without any sign, only a complete count
- * (`whole`) that covers every shard (not `partial`) rules a refill out. */
-START_TEST(any_missing_replica_is_a_refill)
+/* The census is the master's count of replicas. It may be incomplete (not `whole`), and the status
+ * may lack a shard (`partial`). Neither casts doubt on a sign of missing replicas. */
+START_TEST(any_sign_of_missing_replicas_means_a_refill)
 {
-    for (unsigned bits = 0; bits < 8; bits++) {
-        struct listed_volume items[] = {{.unswept = false}, {.unswept = bits & 1}};
+    static const struct {
+        const char *name;
+        bool unswept;              /* The keys of a replaced disk are not all flagged yet. */
+        unsigned below, own_below; /* The census's two counts of under-replicated keys. */
+    } rows[] = {
+        {.name = "an unswept disk", .unswept = true},
+        {.name = "only below", .below = 2},
+        {.name = "only own_below", .own_below = 4},
+        {.name = "both counts", .below = 2, .own_below = 4},
+        {.name = "a disk and below", .unswept = true, .below = 2},
+        {.name = "a disk and own_below", .unswept = true, .own_below = 4},
+        {.name = "all signs", .unswept = true, .below = 2, .own_below = 4},
+    };
+
+    FOR_EACH (row, rows) {
+        struct listed_volume items[] = {{.unswept = false}, {.unswept = row->unswept}};
         const struct volume_list volumes = {.items = items, .count = 2};
-        struct store_status status = {.census = {.below = bits & 2, .own_below = bits & 4}};
-        ck_assert_int_eq(disk_rules_refill(&status, &volumes),
-                         bits ? REFILL_NEEDED : REFILL_UNKNOWN);
+        struct store_status status = {.census = {.below = row->below, .own_below = row->own_below}};
+        ck_row(disk_rules_refill(&status, &volumes) == REFILL_NEEDED);
 
         status.census.whole = true;
-        ck_assert_int_eq(disk_rules_refill(&status, &volumes), bits ? REFILL_NEEDED : REFILL_NONE);
+        ck_row(disk_rules_refill(&status, &volumes) == REFILL_NEEDED);
 
         status.partial = true;
-        ck_assert_int_eq(disk_rules_refill(&status, &volumes),
-                         bits ? REFILL_NEEDED : REFILL_UNKNOWN);
+        ck_row(disk_rules_refill(&status, &volumes) == REFILL_NEEDED);
     }
+}
+END_TEST
+
+START_TEST(only_a_complete_census_of_every_shard_rules_out_a_refill)
+{
+    struct listed_volume items[] = {{.unswept = false}, {.unswept = false}};
+    const struct volume_list volumes = {.items = items, .count = 2};
+    const struct store_status incomplete = {.census.whole = false};
+    const struct store_status complete = {.census.whole = true};
+    const struct store_status lacks_a_shard = {.census.whole = true, .partial = true};
+
+    ck_assert_int_eq(disk_rules_refill(&incomplete, &volumes), REFILL_UNKNOWN);
+    ck_assert_int_eq(disk_rules_refill(&complete, &volumes), REFILL_NONE);
+    ck_assert_int_eq(disk_rules_refill(&lacks_a_shard, &volumes), REFILL_UNKNOWN);
 }
 END_TEST
 
 START_TEST(absent_machines_limit_a_refill)
 {
-    /* Each letter is a volume of that machine, and a capital is down. The refill is on "a".
-     * `expected` is the number of replicas that it can reach, or 0 if no limit applies, or if "a"
-     * itself lacks a volume. */
+    enum { NO_LIMIT = 0 };
+    /* The refill is on the machine "a". */
     static const struct {
-        const char *name, *volumes;
-        unsigned replicas, expected;
+        const char *name;
+        struct {
+            const char *machine;
+            enum volume_state state;
+        } volumes[7]; /* The list ends at an entry without a machine. */
+        unsigned replicas;
+        unsigned reachable; /* The number of replicas that the refill can reach. */
     } rows[] = {
-        {"all are up", "abc", 3, 0},
-        {"one is absent", "abC", 3, 2},
-        {"a machine counts once", "aabbCC", 3, 2},
-        {"two are absent", "aaBC", 3, 1},
-        {"the absent one may have two replicas", "aaBB", 3, 1},
-        {"another machine lacks one disk", "aabBcc", 3, 2},
-        {"there is only one replica", "abC", 1, 1},
-        {"the third was given up", "ab", 3, 2},
-        {"the machine itself lacks a disk", "aAbC", 3, 0},
+        {.name = "all are up",
+         .volumes = {{"a", VOLUME_UP}, {"b", VOLUME_UP}, {"c", VOLUME_UP}},
+         .replicas = 3,
+         .reachable = NO_LIMIT},
+        {.name = "one is absent",
+         .volumes = {{"a", VOLUME_UP}, {"b", VOLUME_UP}, {"c", VOLUME_DOWN}},
+         .replicas = 3,
+         .reachable = 2},
+        {.name = "a machine counts once",
+         .volumes = {{"a", VOLUME_UP},
+                     {"a", VOLUME_UP},
+                     {"b", VOLUME_UP},
+                     {"b", VOLUME_UP},
+                     {"c", VOLUME_DOWN},
+                     {"c", VOLUME_DOWN}},
+         .replicas = 3,
+         .reachable = 2},
+        {.name = "two are absent",
+         .volumes = {{"a", VOLUME_UP}, {"a", VOLUME_UP}, {"b", VOLUME_DOWN}, {"c", VOLUME_DOWN}},
+         .replicas = 3,
+         .reachable = 1},
+        {.name = "the absent one may have two replicas",
+         .volumes = {{"a", VOLUME_UP}, {"a", VOLUME_UP}, {"b", VOLUME_DOWN}, {"b", VOLUME_DOWN}},
+         .replicas = 3,
+         .reachable = 1},
+        {.name = "another machine lacks one disk",
+         .volumes = {{"a", VOLUME_UP},
+                     {"a", VOLUME_UP},
+                     {"b", VOLUME_UP},
+                     {"b", VOLUME_DOWN},
+                     {"c", VOLUME_UP},
+                     {"c", VOLUME_UP}},
+         .replicas = 3,
+         .reachable = 2},
+        {.name = "there is only one replica",
+         .volumes = {{"a", VOLUME_UP}, {"b", VOLUME_UP}, {"c", VOLUME_DOWN}},
+         .replicas = 1,
+         .reachable = 1},
+        {.name = "the third was given up",
+         .volumes = {{"a", VOLUME_UP}, {"b", VOLUME_UP}},
+         .replicas = 3,
+         .reachable = 2},
+        {.name = "the machine itself lacks a disk",
+         .volumes = {{"a", VOLUME_UP}, {"a", VOLUME_DOWN}, {"b", VOLUME_UP}, {"c", VOLUME_DOWN}},
+         .replicas = 3,
+         .reachable = NO_LIMIT},
     };
     FOR_EACH (row, rows) {
         struct listed_volume items[8];
         char addresses[8][8];
         struct volume_list volumes = {.items = items};
-        for (const char *at = row->volumes; *at; at++) {
-            char *address = addresses[volumes.count];
-            (void)snprintf(address, sizeof *addresses, "%c:3001", *at);
-            items[volumes.count++] = (struct listed_volume){
-                .address = address, .now.state = *at < 'a' ? VOLUME_DOWN : VOLUME_UP};
+        for (size_t i = 0; row->volumes[i].machine; i++) {
+            (void)snprintf(addresses[i], sizeof addresses[i], "%s:3001", row->volumes[i].machine);
+            items[i] =
+                (struct listed_volume){.address = addresses[i], .now.state = row->volumes[i].state};
+            volumes.count++;
         }
 
-        ck_assert_msg(disk_rules_reachable_replicas(&volumes, row->replicas, "a") == row->expected,
-                      "%s", row->name);
+        ck_row(disk_rules_reachable_replicas(&volumes, row->replicas, "a") == row->reachable);
     }
 }
 END_TEST
@@ -122,45 +216,121 @@ START_TEST(a_refill_needs_space_beside_the_old_files)
         const char *name;
         uint64_t total, used, objects, expected;
     } rows[] = {
-        {"the disk has a share of the objects", 1000, 300, 900, 350},
-        {"the disk has other files too", 1000, 700, 100, 150},
-        {"the reserve has a limit", UINT64_C(1) << 40, 0, 0, UINT64_C(1) << 30},
+        {.name = "the disk has a share of the objects",
+         .total = 1000,
+         .used = 300,
+         .objects = 900,
+         .expected = 300 + 1000 / 20},
+        {.name = "the disk has other files too",
+         .total = 1000,
+         .used = 700,
+         .objects = 100,
+         .expected = 100 + 1000 / 20},
+        {.name = "the reserve has a limit",
+         .total = UINT64_C(1) << 40,
+         .used = 0,
+         .objects = 0,
+         .expected = UINT64_C(1) << 30},
     };
     FOR_EACH (row, rows)
-        ck_assert_msg(disk_rules_refill_space(row->total, row->used, row->objects) == row->expected,
-                      "%s", row->name);
+        ck_row(disk_rules_refill_space(row->total, row->used, row->objects) == row->expected);
 }
 END_TEST
 
-/* `expected` says whether the store survives the loss of `lost` more disks. Together with those
- * that are being given up, they must be fewer than the replicas, and at most the code's parity.
- * Some volume must remain, and no rebalance may be due. */
+/* The disks that are lost now, together with those that are being given up, must be fewer than the
+ * replicas, and at most the code's parity. Some volume must remain, and no rebalance may be due. */
 START_TEST(the_layout_decides_without_an_index)
 {
     static const struct {
-        const char *volumes; /* 'u' is in use, 'l' is being given up, and 'r' was removed. */
+        const char *name;
+        unsigned in_use, being_given_up, removed; /* Numbers of volumes. */
         const char *erasure;
-        unsigned replicas, lost;
-        bool needs_rebalance, expected;
+        unsigned replicas;
+        bool needs_rebalance;
+        unsigned lost_now;
+        bool survives;
     } cases[] = {
-        {"uu", "", 1, 1, false, false},       {"uu", "", 2, 1, false, true},
-        {"uu", "", 2, 1, true, false},        {"uuu", "off", 3, 2, false, true},
-        {"uuuu", "", 3, 3, false, false},     {"uur", "", 3, 2, false, false},
-        {"uul", "", 2, 1, false, false},      {"uur", "", 2, 1, false, true},
-        {"uuuuuu", "4+2", 3, 2, false, true}, {"uuuuuu", "4+1", 3, 2, false, false},
+        {.name = "the only replica",
+         .in_use = 2,
+         .erasure = "",
+         .replicas = 1,
+         .lost_now = 1,
+         .survives = false},
+        {.name = "one of two replicas",
+         .in_use = 2,
+         .erasure = "",
+         .replicas = 2,
+         .lost_now = 1,
+         .survives = true},
+        {.name = "a rebalance is due",
+         .in_use = 2,
+         .erasure = "",
+         .replicas = 2,
+         .lost_now = 1,
+         .needs_rebalance = true,
+         .survives = false},
+        {.name = "two of three replicas",
+         .in_use = 3,
+         .erasure = "off",
+         .replicas = 3,
+         .lost_now = 2,
+         .survives = true},
+        {.name = "all three replicas",
+         .in_use = 4,
+         .erasure = "",
+         .replicas = 3,
+         .lost_now = 3,
+         .survives = false},
+        {.name = "no volume remains",
+         .in_use = 2,
+         .removed = 1,
+         .erasure = "",
+         .replicas = 3,
+         .lost_now = 2,
+         .survives = false},
+        {.name = "another disk is being given up",
+         .in_use = 2,
+         .being_given_up = 1,
+         .erasure = "",
+         .replicas = 2,
+         .lost_now = 1,
+         .survives = false},
+        {.name = "a removed disk does not count",
+         .in_use = 2,
+         .removed = 1,
+         .erasure = "",
+         .replicas = 2,
+         .lost_now = 1,
+         .survives = true},
+        {.name = "as many as the parity",
+         .in_use = 6,
+         .erasure = "4+2",
+         .replicas = 3,
+         .lost_now = 2,
+         .survives = true},
+        {.name = "more than the parity",
+         .in_use = 6,
+         .erasure = "4+1",
+         .replicas = 3,
+         .lost_now = 2,
+         .survives = false},
     };
     static struct membership members;
     static struct member_volume items[8];
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        members.volumes = (struct member_volumes){items, 0};
-        for (const char *at = cases[i].volumes; *at; at++)
-            items[members.volumes.count++] =
-                (struct member_volume){.lost = *at != 'u', .removed = *at == 'r'};
-        members.replicas = cases[i].replicas;
-        members.needs_rebalance = cases[i].needs_rebalance;
-        (void)snprintf(members.erasure, sizeof members.erasure, "%s", cases[i].erasure);
-        ck_assert_msg(disk_rules_survives(&members, cases[i].lost) == cases[i].expected, "case %zu",
-                      i);
+    FOR_EACH (row, cases) {
+        size_t count = 0;
+        for (unsigned i = 0; i < row->in_use; i++)
+            items[count++] = (struct member_volume){.lost = false};
+        for (unsigned i = 0; i < row->being_given_up; i++)
+            items[count++] = (struct member_volume){.lost = true};
+        for (unsigned i = 0; i < row->removed; i++)
+            items[count++] = (struct member_volume){.lost = true, .removed = true};
+        members.volumes = (struct member_volumes){.items = items, .count = count};
+        members.replicas = row->replicas;
+        members.needs_rebalance = row->needs_rebalance;
+        (void)snprintf(members.erasure, sizeof members.erasure, "%s", row->erasure);
+
+        ck_row(disk_rules_survives(&members, row->lost_now) == row->survives);
     }
 }
 END_TEST
@@ -175,12 +345,36 @@ START_TEST(a_restart_interrupts_those_who_need_the_machine)
         bool ready;
         enum restart_effect expected;
     } rows[] = {
-        {"failover is ready", "spare:3000", 1, true, INTERRUPTS_MACHINE},
-        {"replicas are missing", "spare:3000", 1, false, INTERRUPTS_SOME},
-        {"another machine is critical", "spare:3000", 2, false, INTERRUPTS_SOME},
-        {"this machine is critical", "needed:3000", 2, false, INTERRUPTS_STORE},
-        {"the roster lacks the machine", "", 1, true, INTERRUPTS_UNKNOWN},
-        {"the store did not respond", "spare:3000", 0, false, INTERRUPTS_UNKNOWN},
+        {.name = "failover is ready",
+         .address = "spare:3000",
+         .machines = 1,
+         .ready = true,
+         .expected = INTERRUPTS_MACHINE},
+        {.name = "replicas are missing",
+         .address = "spare:3000",
+         .machines = 1,
+         .ready = false,
+         .expected = INTERRUPTS_SOME},
+        {.name = "another machine is critical",
+         .address = "spare:3000",
+         .machines = 2,
+         .ready = false,
+         .expected = INTERRUPTS_SOME},
+        {.name = "this machine is critical",
+         .address = "needed:3000",
+         .machines = 2,
+         .ready = false,
+         .expected = INTERRUPTS_STORE},
+        {.name = "the roster lacks the machine",
+         .address = "",
+         .machines = 1,
+         .ready = true,
+         .expected = INTERRUPTS_UNKNOWN},
+        {.name = "the store did not respond",
+         .address = "spare:3000",
+         .machines = 0,
+         .ready = false,
+         .expected = INTERRUPTS_UNKNOWN},
     };
     struct status_machine machines[] = {{.address = "spare:3000"},
                                         {.address = "needed:3000", .critical = true}};
@@ -188,8 +382,7 @@ START_TEST(a_restart_interrupts_those_who_need_the_machine)
         const struct store_status status = {.availability = {.ready = row->ready,
                                                              .machines = machines,
                                                              .machine_count = row->machines}};
-        ck_assert_msg(disk_rules_restart_effect(&status, row->address) == row->expected, "%s",
-                      row->name);
+        ck_row(disk_rules_restart_effect(&status, row->address) == row->expected);
     }
 }
 END_TEST
@@ -198,13 +391,14 @@ int main(void)
 {
     const TTest *const tests[] = {the_unit_limits_the_paths,
                                   the_root_file_system_suggests_a_missing_mount,
-                                  any_missing_replica_is_a_refill,
+                                  any_sign_of_missing_replicas_means_a_refill,
+                                  only_a_complete_census_of_every_shard_rules_out_a_refill,
                                   absent_machines_limit_a_refill,
                                   a_refill_needs_space_beside_the_old_files,
                                   the_layout_decides_without_an_index,
                                   a_restart_interrupts_those_who_need_the_machine,
                                   NULL};
-    Suite *suite = suite_create("disk_rules");
+    Suite *suite = suite_create("tool_disk_rules");
     (void)suite_case(suite, "disk_rules", tests);
     return suite_run(suite);
 }

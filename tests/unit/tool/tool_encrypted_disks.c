@@ -12,11 +12,11 @@
 #include "tools/larder/server/options/given.h"
 #include "tools/larder/terminal/output.h"
 
-static unsigned messages;
+static unsigned error_count;
 
 FAKE(void, output_error, const char *format UNUSED, ...)
 {
-    messages++;
+    error_count++;
 }
 
 START_TEST(a_switch_has_many_spellings)
@@ -35,63 +35,110 @@ START_TEST(a_switch_has_many_spellings)
 END_TEST
 
 /* Returns a list of settings in which encrypted-disks has this value, or an empty list for NULL. */
-static struct given *give(const char *value)
+static struct given *settings_with_encrypted_disks(const char *value)
 {
     const struct option_spec option = {"encrypted-disks", .kind = OPTION_FLAG};
     struct given *list = NULL;
-    ck_assert(!value || given_add(&list, &option, value, NULL, 0));
+    if (value)
+        ck_assert(given_add(&list, &option, value, /*file=*/NULL, /*line=*/0));
     return list;
 }
 
 START_TEST(a_start_may_need_the_declaration)
 {
+    /* The first disk is old. A row decides whether the second disk is new. */
     static struct membership members = {.disk_count = 2, .disks = {{.initialized = true}}};
     static struct {
         const char *name;
         enum { STARTS, WARNS, REFUSED } expected;
-        char minio[8]; /* The value of MINIO_KMS_AUTO_ENCRYPTION. */
-        /* encrypted-disks in the environment, as an option, and as a line of --volume-config. */
-        char variable[8];
-        const char *option, *line;
+        char minio_auto_encryption[8]; /* The value of MINIO_KMS_AUTO_ENCRYPTION. */
+        /* The value of encrypted-disks in each of its sources, or NULL. */
+        const char *in_environment, *as_option, *in_volume_config;
         bool exists, joins;    /* The machine has run before, or it has a store's token. */
         bool needs_encryption; /* A bucket has default encryption. */
         bool adds_disk;
     } rows[] = {
-        {"nothing is expected", STARTS, .adds_disk = true},
-        {"a new store", REFUSED, .minio = "on"},
-        {"turned off", STARTS, .minio = "off"},
-        {"MinIO's variable is malformed", WARNS, .minio = "maybe"},
-        {"larder's variable is malformed", REFUSED, .variable = "luks", .exists = true},
-        {"declared by the variable", STARTS, "on", .variable = "on"},
-        {"denied by the variable", REFUSED, "on", .variable = "off"},
-        {"declared by the option", STARTS, "on", "off", .option = "true"},
-        {"denied by the option", REFUSED, "on", "on", .option = "false"},
-        {"declared for the volumes", STARTS, "on", .line = "true"},
-        {"denied for the volumes", REFUSED, "on", "on", .line = "false"},
-        {"an existing store", WARNS, "on", .exists = true, .adds_disk = true},
-        {"a joining machine", WARNS, "on", .joins = true, .adds_disk = true},
-        {"old disks", STARTS, .exists = true, .needs_encryption = true},
-        {"a new disk", REFUSED, .exists = true, .needs_encryption = true, .adds_disk = true},
-        {"a declared disk", STARTS, .option = "true", .needs_encryption = true, .adds_disk = true},
+        {.name = "nothing is expected", .adds_disk = true, .expected = STARTS},
+        {.name = "a new store", .minio_auto_encryption = "on", .expected = REFUSED},
+        {.name = "turned off", .minio_auto_encryption = "off", .expected = STARTS},
+        {.name = "MinIO's variable is malformed",
+         .minio_auto_encryption = "maybe",
+         .expected = WARNS},
+        {.name = "larder's variable is malformed",
+         .in_environment = "luks",
+         .exists = true,
+         .expected = REFUSED},
+        {.name = "declared by the variable",
+         .minio_auto_encryption = "on",
+         .in_environment = "on",
+         .expected = STARTS},
+        {.name = "denied by the variable",
+         .minio_auto_encryption = "on",
+         .in_environment = "off",
+         .expected = REFUSED},
+        {.name = "declared by the option",
+         .minio_auto_encryption = "on",
+         .in_environment = "off",
+         .as_option = "true",
+         .expected = STARTS},
+        {.name = "denied by the option",
+         .minio_auto_encryption = "on",
+         .in_environment = "on",
+         .as_option = "false",
+         .expected = REFUSED},
+        {.name = "declared for the volumes",
+         .minio_auto_encryption = "on",
+         .in_volume_config = "true",
+         .expected = STARTS},
+        {.name = "denied for the volumes",
+         .minio_auto_encryption = "on",
+         .in_environment = "on",
+         .in_volume_config = "false",
+         .expected = REFUSED},
+        {.name = "an existing store",
+         .minio_auto_encryption = "on",
+         .exists = true,
+         .adds_disk = true,
+         .expected = WARNS},
+        {.name = "a joining machine",
+         .minio_auto_encryption = "on",
+         .joins = true,
+         .adds_disk = true,
+         .expected = WARNS},
+        {.name = "old disks", .exists = true, .needs_encryption = true, .expected = STARTS},
+        {.name = "a new disk",
+         .exists = true,
+         .needs_encryption = true,
+         .adds_disk = true,
+         .expected = REFUSED},
+        {.name = "a declared disk",
+         .as_option = "true",
+         .needs_encryption = true,
+         .adds_disk = true,
+         .expected = STARTS},
     };
 
     FOR_EACH (row, rows) {
-        struct server_options options = {
-            .given = give(row->option), .environment = give(*row->variable ? row->variable : NULL)};
+        struct server_options options = {.given = settings_with_encrypted_disks(row->as_option),
+                                         .environment =
+                                             settings_with_encrypted_disks(row->in_environment)};
         struct machine machine = {.options = &options,
                                   .members = &members,
                                   .is_new = !row->exists,
                                   .token.store = {row->joins ? 's' : 0},
-                                  .volume_lines = give(row->line)};
-        options.variables[MINIO_KMS_AUTO_ENCRYPTION] = *row->minio ? row->minio : NULL;
+                                  .volume_lines =
+                                      settings_with_encrypted_disks(row->in_volume_config)};
+        if (row->minio_auto_encryption[0])
+            options.variables[MINIO_KMS_AUTO_ENCRYPTION] = row->minio_auto_encryption;
         members.needs_encryption = row->needs_encryption;
         members.disks[1].initialized = !row->adds_disk;
-        messages = 0;
+        error_count = 0;
 
         bool starts = variables_apply(&machine) && encrypted_disks_check_variables(&machine) &&
                       encrypted_disks_check_new(&machine);
         ck_row(starts == (row->expected != REFUSED));
-        ck_row(messages == (row->expected != STARTS));
+        /* A warning and a refusal each print one message. */
+        ck_row(error_count == (row->expected == STARTS ? 0U : 1U));
 
         given_free(options.given);
         given_free(options.environment);
@@ -105,7 +152,7 @@ int main(void)
 {
     const TTest *const tests[] = {a_switch_has_many_spellings, a_start_may_need_the_declaration,
                                   NULL};
-    Suite *suite = suite_create("encrypted_disks");
+    Suite *suite = suite_create("tool_encrypted_disks");
     (void)suite_case(suite, "encrypted_disks", tests);
     return suite_run(suite);
 }

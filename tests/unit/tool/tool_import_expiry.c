@@ -6,6 +6,7 @@
  * object earlier than the source would.
  */
 #include "common/format/xml.h"
+#include "tests/unit/rows.h"
 #include "tests/unit/suite.h"
 #include "tools/larder/import/description.h"
 #include "tools/larder/import/expiry.h"
@@ -13,10 +14,10 @@
 #define DOCUMENT(rules) "<LifecycleConfiguration>" rules "</LifecycleConfiguration>"
 #define RULE(id, filter, actions)                                                                  \
     "<Rule><ID>" id "</ID><Status>Enabled</Status><Filter>" filter "</Filter>" actions "</Rule>"
-#define DAYS(days)  "<Expiration><Days>" #days "</Days></Expiration>"
-#define AFTER(days) RULE("r", "", DAYS(days))
-#define TAG(value)  "<Tag><Key>temp</Key><Value>" value "</Value></Tag>"
-#define PAST        "<Expiration><Date>2020-01-01T00:00:00Z</Date></Expiration>"
+#define DAYS(days)         "<Expiration><Days>" #days "</Days></Expiration>"
+#define EXPIRE_AFTER(days) RULE("r", "", DAYS(days))
+#define TAG(value)         "<Tag><Key>temp</Key><Value>" value "</Value></Tag>"
+#define PAST_DATE          "<Expiration><Date>2020-01-01T00:00:00Z</Date></Expiration>"
 #define ALL_VERSIONS                                                                               \
     "<Expiration><Days>1</Days><ExpiredObjectAllVersions>true</ExpiredObjectAllVersions>"          \
     "</Expiration>"
@@ -27,40 +28,99 @@
 
 /* The object is "logs/a". It has 100 bytes, and the tag temp=yes. It is now noon, and a period ends
  * at the following midnight, so a rule of 30 days has not yet expired an object of that age. */
-static const struct {
-    const char *name, *source, *larder;
+static const struct verdict_row {
+    const char *name;
+    const char *source, *larder; /* The rule of each store, or NULL for none. */
     uint64_t age_days;
     enum expiry_verdict verdict;
 } verdicts[] = {
-    {"larder has no rules", AFTER(30), NULL, 100, EXPIRY_HARMLESS},
-    {"only larder has a rule", NULL, AFTER(30), 100, EXPIRY_PREMATURE},
-    {"that rule would act tomorrow", NULL, AFTER(30), 30, EXPIRY_PREMATURE},
-    {"the object is new", NULL, AFTER(30), 0, EXPIRY_HARMLESS},
-    {"a date has passed", NULL, RULE("r", "", PAST), 0, EXPIRY_PREMATURE},
-    {"larder's rule is shorter", AFTER(200), AFTER(30), 100, EXPIRY_PREMATURE},
-    {"larder's rule is longer", AFTER(30), AFTER(200), 100, EXPIRY_HARMLESS},
-    {"equal rules, not due", AFTER(30), AFTER(30), 30, EXPIRY_HARMLESS},
-    {"equal rules, due", AFTER(30), AFTER(30), 31, EXPIRY_DUE},
-    {"different rules, both due", AFTER(50), AFTER(30), 100, EXPIRY_DUE},
-    {"the source's rule is narrower", RULE("r", "<Prefix>tmp/</Prefix>", DAYS(30)), AFTER(30), 100,
-     EXPIRY_PREMATURE},
-    {"another prefix", NULL, RULE("r", "<Prefix>tmp/</Prefix>", DAYS(30)), 100, EXPIRY_HARMLESS},
-    {"the object's tag", NULL, RULE("r", TAG("yes"), DAYS(30)), 100, EXPIRY_PREMATURE},
-    {"another tag", NULL, RULE("r", TAG("no"), DAYS(30)), 100, EXPIRY_HARMLESS},
-    {"another size", NULL, RULE("r", "<ObjectSizeLessThan>100</ObjectSizeLessThan>", DAYS(30)), 100,
-     EXPIRY_HARMLESS},
+    {.name = "larder has no rules",
+     .source = EXPIRE_AFTER(30),
+     .larder = NULL,
+     .age_days = 100,
+     .verdict = EXPIRY_HARMLESS},
+    {.name = "only larder has a rule",
+     .source = NULL,
+     .larder = EXPIRE_AFTER(30),
+     .age_days = 100,
+     .verdict = EXPIRY_PREMATURE},
+    {.name = "that rule would act tomorrow",
+     .source = NULL,
+     .larder = EXPIRE_AFTER(30),
+     .age_days = 30,
+     .verdict = EXPIRY_PREMATURE},
+    {.name = "the object is new",
+     .source = NULL,
+     .larder = EXPIRE_AFTER(30),
+     .age_days = 0,
+     .verdict = EXPIRY_HARMLESS},
+    {.name = "a date has passed",
+     .source = NULL,
+     .larder = RULE("r", "", PAST_DATE),
+     .age_days = 0,
+     .verdict = EXPIRY_PREMATURE},
+    {.name = "larder's rule is shorter",
+     .source = EXPIRE_AFTER(200),
+     .larder = EXPIRE_AFTER(30),
+     .age_days = 100,
+     .verdict = EXPIRY_PREMATURE},
+    {.name = "larder's rule is longer",
+     .source = EXPIRE_AFTER(30),
+     .larder = EXPIRE_AFTER(200),
+     .age_days = 100,
+     .verdict = EXPIRY_HARMLESS},
+    {.name = "equal rules, not due",
+     .source = EXPIRE_AFTER(30),
+     .larder = EXPIRE_AFTER(30),
+     .age_days = 30,
+     .verdict = EXPIRY_HARMLESS},
+    {.name = "equal rules, due",
+     .source = EXPIRE_AFTER(30),
+     .larder = EXPIRE_AFTER(30),
+     .age_days = 31,
+     .verdict = EXPIRY_DUE},
+    {.name = "different rules, both due",
+     .source = EXPIRE_AFTER(50),
+     .larder = EXPIRE_AFTER(30),
+     .age_days = 100,
+     .verdict = EXPIRY_DUE},
+    {.name = "the source's rule is narrower",
+     .source = RULE("r", "<Prefix>tmp/</Prefix>", DAYS(30)),
+     .larder = EXPIRE_AFTER(30),
+     .age_days = 100,
+     .verdict = EXPIRY_PREMATURE},
+    {.name = "another prefix",
+     .source = NULL,
+     .larder = RULE("r", "<Prefix>tmp/</Prefix>", DAYS(30)),
+     .age_days = 100,
+     .verdict = EXPIRY_HARMLESS},
+    {.name = "the object's tag",
+     .source = NULL,
+     .larder = RULE("r", TAG("yes"), DAYS(30)),
+     .age_days = 100,
+     .verdict = EXPIRY_PREMATURE},
+    {.name = "another tag",
+     .source = NULL,
+     .larder = RULE("r", TAG("no"), DAYS(30)),
+     .age_days = 100,
+     .verdict = EXPIRY_HARMLESS},
+    {.name = "another size",
+     .source = NULL,
+     .larder = RULE("r", "<ObjectSizeLessThan>100</ObjectSizeLessThan>", DAYS(30)),
+     .age_days = 100,
+     .verdict = EXPIRY_HARMLESS},
 };
 
-static struct lifecycle *rules_of(const char *rule)
+static struct lifecycle *parse_rules(const char *rule)
 {
-    SCOPED_BUF text = BUF_INIT;
-    struct lifecycle_error error;
-    struct xml *root;
     if (!rule)
         return NULL;
 
+    SCOPED_BUF text = BUF_INIT;
     buf_addf(&text, DOCUMENT("%s"), rule);
-    ck_assert(!xml_parse(&root, text.data, text.len));
+    struct xml *root;
+    ck_assert_int_eq(xml_parse(&root, text.data, text.len), ST_OK);
+    struct lifecycle_error error;
     struct lifecycle *rules = lifecycle_read(root, &error);
     ck_assert_ptr_nonnull(rules);
     return rules;
@@ -68,15 +128,16 @@ static struct lifecycle *rules_of(const char *rule)
 
 START_TEST(larder_must_not_expire_what_the_source_keeps)
 {
-    const struct import_rules rules = {rules_of(verdicts[_i].source),
-                                       rules_of(verdicts[_i].larder)};
-    struct description original = {.size = 100,
-                                   .modified_ms = NOW_MS - verdicts[_i].age_days * DAY_MS};
-    const struct lifecycle_rule *rule;
+    const struct verdict_row *row = &verdicts[_i];
+    const struct import_rules rules = {.source = parse_rules(row->source),
+                                       .larder = parse_rules(row->larder)};
+    struct description original = {.size = 100, .modified_ms = NOW_MS - row->age_days * DAY_MS};
     buf_adds(&original.values[OF_TAGS], "temp=yes");
 
+    const struct lifecycle_rule *rule;
     enum expiry_verdict verdict = expiry_judge(&rules, "logs/a", &original, NOW_MS, &rule);
-    ck_assert_msg(verdict == verdicts[_i].verdict, "%s: %d", verdicts[_i].name, verdict);
+
+    ck_assert_msg(verdict == row->verdict, "%s: %d", row->name, verdict);
     if (verdict == EXPIRY_PREMATURE)
         ck_assert_str_eq(rule->id, "r");
 
@@ -86,43 +147,62 @@ START_TEST(larder_must_not_expire_what_the_source_keeps)
 }
 END_TEST
 
-static const struct {
-    const char *source;  /* The source's document. */
-    const char *carried; /* The document with only the rules that larder accepts. */
-    const char *named;   /* How the message names the refused rule, or "" if there is none. */
+static const struct selection_row {
+    const char *name;
+    const char *source;   /* The source's document. */
+    const char *imported; /* The document with only the rules that larder accepts. */
+    const char *named;    /* How the message names the refused rule, or "" if there is none. */
 } selections[] = {
-    {DOCUMENT(AFTER(30) "<ExpiryUpdatedAt>now</ExpiryUpdatedAt>"), DOCUMENT(AFTER(30)), ""},
-    {DOCUMENT(RULE("all", "", ALL_VERSIONS) AFTER(30)), DOCUMENT(AFTER(30)), "rule 'all': "},
-    {DOCUMENT(AFTER(30) RULE("", "", TRANSITION DAYS(9))), DOCUMENT(AFTER(30)), "rule number 2: "},
-    {DOCUMENT(RULE("a\nb", "", "<DelMarkerExpiration><Days>1</Days></DelMarkerExpiration>")), "",
-     "rule 'a?b': "},
+    {.name = "an extra element",
+     .source = DOCUMENT(EXPIRE_AFTER(30) "<ExpiryUpdatedAt>now</ExpiryUpdatedAt>"),
+     .imported = DOCUMENT(EXPIRE_AFTER(30)),
+     .named = ""},
+    {.name = "a rule for all versions",
+     .source = DOCUMENT(RULE("all", "", ALL_VERSIONS) EXPIRE_AFTER(30)),
+     .imported = DOCUMENT(EXPIRE_AFTER(30)),
+     .named = "rule 'all': "},
+    {.name = "a transition without an ID",
+     .source = DOCUMENT(EXPIRE_AFTER(30) RULE("", "", TRANSITION DAYS(9))),
+     .imported = DOCUMENT(EXPIRE_AFTER(30)),
+     .named = "rule number 2: "},
+    {.name = "a line break in the ID",
+     .source =
+         DOCUMENT(RULE("a\nb", "", "<DelMarkerExpiration><Days>1</Days></DelMarkerExpiration>")),
+     .imported = "",
+     .named = "rule 'a?b': "},
     /* Without the unknown term of its filter, this rule would delete more. */
-    {DOCUMENT(RULE("f", "<And><Prefix>a</Prefix><Suffix>b</Suffix></And>", DAYS(9))), "",
-     "rule 'f': "},
+    {.name = "an unknown filter",
+     .source = DOCUMENT(RULE("f", "<And><Prefix>a</Prefix><Suffix>b</Suffix></And>", DAYS(9))),
+     .imported = "",
+     .named = "rule 'f': "},
 };
 
-START_TEST(a_rule_is_carried_whole_or_named)
+START_TEST(a_rule_is_imported_unchanged_or_reported_as_refused)
 {
+    const struct selection_row *row = &selections[_i];
     SCOPED_XML *root = NULL;
-    SCOPED_BUF carried = BUF_INIT, refused = BUF_INIT;
-    const char *source = selections[_i].source, *named = selections[_i].named;
-    ck_assert(!xml_parse(&root, source, strlen(source)));
+    ck_assert_int_eq(xml_parse(&root, row->source, strlen(row->source)), ST_OK);
 
-    expiry_select_rules(root, &carried, &refused);
-    ck_assert_str_eq(buf_text(&carried), selections[_i].carried);
-    ck_assert_ptr_nonnull(strstr(buf_text(&refused), named));
-    ck_assert_int_eq(refused.len > 0, *named != '\0');
+    SCOPED_BUF imported = BUF_INIT;
+    SCOPED_BUF refused = BUF_INIT;
+    expiry_select_rules(root, &imported, &refused);
+
+    ck_assert_str_eq(buf_text(&imported), row->imported);
+    if (row->named[0])
+        ck_row(strstr(buf_text(&refused), row->named));
+    else
+        ck_row(refused.len == 0);
 }
 END_TEST
 
 int main(void)
 {
     const TTest *const tests[] = {NULL};
-    Suite *suite = suite_create("tool/import_expiry");
+    Suite *suite = suite_create("tool_import_expiry");
     TCase *rules = suite_case(suite, "rules", tests);
     tcase_add_loop_test(rules, larder_must_not_expire_what_the_source_keeps, 0,
-                        sizeof verdicts / sizeof *verdicts);
-    tcase_add_loop_test(rules, a_rule_is_carried_whole_or_named, 0,
-                        sizeof selections / sizeof *selections);
+                        ROW_COUNT(verdicts));
+    tcase_add_loop_test(rules, a_rule_is_imported_unchanged_or_reported_as_refused, 0,
+                        ROW_COUNT(selections));
     return suite_run(suite);
 }

@@ -2,53 +2,80 @@
 #include <stdlib.h>
 
 #include "common/base/buf.h"
+#include "tests/unit/rows.h"
 #include "tests/unit/suite.h"
 #include "tools/larder/import/page.h"
 
-START_TEST(a_key_is_read_exactly_or_marked)
+/* Lists a random key of `len` bytes, and checks what the parser makes of the page. */
+static void check_random_key(unsigned *seed, size_t len, bool may_have_nul)
 {
+    const int lowest_byte = may_have_nul ? 0 : 1;
+    char key[KEY_MAX + 8] = "";
+    for (size_t i = 0; i < len; i++)
+        key[i] = (char)(lowest_byte + rand_r(seed) % 255);
+    SCOPED_BUF text = BUF_INIT;
+    buf_adds(&text, "<ListBucketResult><IsTruncated>false</IsTruncated><Contents><Key>");
+    key_encode(&text, key, len);
+    buf_adds(&text,
+             "</Key><Size>7</Size></Contents><EncodingType>url</EncodingType></ListBucketResult>");
+
+    struct import_page page;
+    ck_assert(import_page_parse(&page, text.data, text.len));
+    struct import_page_entry entry;
+    ck_assert(import_page_next(&page, &entry));
+
+    bool has_nul = strlen(key) < len;
+    if (len == 0 || len > KEY_MAX || has_nul) {
+        ck_assert(!entry.is_storable);
+    } else {
+        ck_assert(entry.is_storable);
+        ck_assert_str_eq(entry.key, key);
+    }
+    import_page_free(&page);
+
+    /* The page is refused if its text is cut off. */
+    size_t cut_len = (size_t)rand_r(seed) % text.len;
+    ck_assert(!import_page_parse(&page, text.data, cut_len));
+    import_page_free(&page);
+}
+
+START_TEST(a_key_is_read_exactly_or_marked_as_not_storable)
+{
+    static const struct {
+        size_t shortest; /* A key has up to 7 bytes more. */
+        bool may_have_nul;
+        int rounds;
+    } kinds[] = {
+        {.shortest = 0, .may_have_nul = false, .rounds = 400},
+        {.shortest = 0, .may_have_nul = true, .rounds = 100},
+        {.shortest = KEY_MAX - 4, .may_have_nul = false, .rounds = 400},
+        {.shortest = KEY_MAX - 4, .may_have_nul = true, .rounds = 100},
+    };
     unsigned seed = 1;
-    for (int round = 0; round < 1000; round++) {
-        /* Odd rounds have a short key, and even rounds one near KEY_MAX. In every fifth round, the
-         * key may have a NUL. */
-        char key[KEY_MAX + 8] = "";
-        size_t len = (size_t)rand_r(&seed) % 8 + (round % 2 ? 0 : KEY_MAX - 4);
-        struct buf text = BUF_INIT;
-        struct import_page page;
-        struct import_page_entry entry;
 
-        for (size_t i = 0; i < len; i++)
-            key[i] = (char)(rand_r(&seed) % 255 + (round % 5 != 0));
-        buf_adds(&text, "<ListBucketResult><IsTruncated>false</IsTruncated><Contents><Key>");
-        key_encode(&text, key, len);
-        buf_adds(
-            &text,
-            "</Key><Size>7</Size></Contents><EncodingType>url</EncodingType></ListBucketResult>");
-
-        /* A key is marked as not storable if it is empty, too long, or has a NUL. */
-        ck_assert(import_page_parse(&page, text.data, text.len) && import_page_next(&page, &entry));
-        ck_assert(entry.is_storable == (len && len <= KEY_MAX && strlen(key) == len));
-        ck_assert(!entry.is_storable || !strcmp(entry.key, key));
-        import_page_free(&page);
-
-        /* A truncated page is refused. */
-        ck_assert(!import_page_parse(&page, text.data, (size_t)rand_r(&seed) % text.len));
-        import_page_free(&page);
-        buf_free(&text);
+    FOR_EACH (kind, kinds) {
+        for (int round = 0; round < kind->rounds; round++) {
+            size_t len = kind->shortest + (size_t)rand_r(&seed) % 8;
+            check_random_key(&seed, len, kind->may_have_nul);
+        }
     }
 }
 END_TEST
 
-/* These pages are refused: one is no listing, one does not say whether it is the last, and one is
- * truncated but does not say where to continue. */
 START_TEST(a_page_must_end_the_listing_or_continue_it)
 {
-    const char *const texts[] = {
-        "<html/>", "<ListBucketResult/>",
-        "<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>"};
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
+    static const struct {
+        const char *name, *text;
+    } rows[] = {
+        {"not a listing", "<html/>"},
+        {"it does not say whether it is the last", "<ListBucketResult/>"},
+        {"it does not say where to continue",
+         "<ListBucketResult><IsTruncated>true</IsTruncated></ListBucketResult>"},
+    };
+
+    FOR_EACH (row, rows) {
         struct import_page page;
-        ck_assert(!import_page_parse(&page, texts[i], strlen(texts[i])));
+        ck_row(!import_page_parse(&page, row->text, strlen(row->text)));
         import_page_free(&page);
     }
 }
@@ -56,9 +83,9 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_key_is_read_exactly_or_marked,
+    const TTest *const tests[] = {a_key_is_read_exactly_or_marked_as_not_storable,
                                   a_page_must_end_the_listing_or_continue_it, NULL};
-    Suite *suite = suite_create("tool/import_page");
+    Suite *suite = suite_create("tool_import_page");
     (void)suite_case(suite, "page", tests);
     return suite_run(suite);
 }

@@ -23,28 +23,111 @@ enum { HOUR = 3600000 }; /* The margin for clock skew after a break, in millisec
 START_TEST(every_break_ends_the_proof)
 {
     static const struct {
-        const char *name, *store, *epoch; /* The disk has the store "s" and the epoch "e". */
-        /* The sequence numbers on the disk, in the index now, and at the end of "e". */
-        uint64_t on_disk, sequence, reached;
-        uint64_t created, reconciled; /* When the index was created and last reconciled, or 0. */
-        bool is_restored;             /* The index still awaits its reconciliation. */
-        uint64_t since;               /* The expected start of the unbroken history. */
+        const char *name;
+        uint64_t disk_sequence; /* The disk's owner has the store "s" and the epoch "e". */
+
+        /* The index's lineage: */
+        const char *store, *epoch;
+        uint64_t sequence;
+        uint64_t reached;             /* The sequence number at the end of the epoch "e". */
+        uint64_t created, reconciled; /* Times, or 0. */
+        bool is_restored; /* The index is from a backup, and not yet compared with the disks. */
+
+        uint64_t unbroken_since; /* The expected result. */
     } rows[] = {
-        {"the same epoch", "s", "e", 7, 7, 0, 50, .since = 50},
-        {"a later epoch", "s", "f", 7, 90, 7, 50, .since = 50},
-        {"a wipe", "t", "e", 7, 7, 0, 50, .since = NEVER},
-        {"a rollback of a running master", "s", "e", 7, 6, 0, 50, .since = NEVER},
-        {"a rollback into the epoch", "s", "f", 7, 90, 6, 50, .since = NEVER},
-        {"a rollback to an earlier epoch", "s", "f", 0, 90, 0, 50, .since = NEVER},
-        {"a later rebuild", "s", "f", 7, REBUILT, 7, 50, .since = NEVER},
-        {"an earlier rebuild", "s", "e", REBUILT, REBUILT, 0, 50, .since = 50 + HOUR},
-        {"a takeover", "s", "f", 7, 90, 7, 50, 80, .since = 80 + HOUR},
-        {"an unfinished reconciliation", "s", "e", 7, 7, 0, 50, 0, true, NEVER},
-        {"an earlier release", "s", "e", 7, 7, .since = NEVER},
+        {.name = "the same epoch",
+         .disk_sequence = 7,
+         .store = "s",
+         .epoch = "e",
+         .sequence = 7,
+         .reached = 0,
+         .created = 50,
+         .unbroken_since = 50},
+        {.name = "a later epoch",
+         .disk_sequence = 7,
+         .store = "s",
+         .epoch = "f",
+         .sequence = 90,
+         .reached = 7,
+         .created = 50,
+         .unbroken_since = 50},
+        {.name = "a wipe",
+         .disk_sequence = 7,
+         .store = "t",
+         .epoch = "e",
+         .sequence = 7,
+         .reached = 0,
+         .created = 50,
+         .unbroken_since = NEVER},
+        {.name = "a rollback of a running master",
+         .disk_sequence = 7,
+         .store = "s",
+         .epoch = "e",
+         .sequence = 6,
+         .reached = 0,
+         .created = 50,
+         .unbroken_since = NEVER},
+        {.name = "a rollback into the epoch",
+         .disk_sequence = 7,
+         .store = "s",
+         .epoch = "f",
+         .sequence = 90,
+         .reached = 6,
+         .created = 50,
+         .unbroken_since = NEVER},
+        {.name = "a rollback to an earlier epoch",
+         .disk_sequence = 0,
+         .store = "s",
+         .epoch = "f",
+         .sequence = 90,
+         .reached = 0,
+         .created = 50,
+         .unbroken_since = NEVER},
+        {.name = "a later rebuild",
+         .disk_sequence = 7,
+         .store = "s",
+         .epoch = "f",
+         .sequence = REBUILT,
+         .reached = 7,
+         .created = 50,
+         .unbroken_since = NEVER},
+        {.name = "an earlier rebuild",
+         .disk_sequence = REBUILT,
+         .store = "s",
+         .epoch = "e",
+         .sequence = REBUILT,
+         .reached = 0,
+         .created = 50,
+         .unbroken_since = 50 + HOUR},
+        {.name = "a takeover",
+         .disk_sequence = 7,
+         .store = "s",
+         .epoch = "f",
+         .sequence = 90,
+         .reached = 7,
+         .created = 50,
+         .reconciled = 80,
+         .unbroken_since = 80 + HOUR},
+        {.name = "an unfinished reconciliation",
+         .disk_sequence = 7,
+         .store = "s",
+         .epoch = "e",
+         .sequence = 7,
+         .reached = 0,
+         .created = 50,
+         .is_restored = true,
+         .unbroken_since = NEVER},
+        {.name = "an earlier release",
+         .disk_sequence = 7,
+         .store = "s",
+         .epoch = "e",
+         .sequence = 7,
+         .unbroken_since = NEVER},
     };
 
     FOR_EACH (row, rows) {
-        const struct owner owner = {.store = "s", .epoch = {"e", row->on_disk}};
+        const struct owner owner = {.store = "s",
+                                    .epoch = {.id = "e", .number = row->disk_sequence}};
         SCOPED_BUF text = BUF_INIT;
         buf_addf(&text,
                  "{\"store\":\"%s\",\"epoch\":\"%s\",\"sequence\":%" PRIu64 ",\"reached\":%" PRIu64
@@ -52,9 +135,11 @@ START_TEST(every_break_ends_the_proof)
                  row->store, row->epoch, row->sequence, row->reached, row->created, row->reconciled,
                  row->is_restored ? "true" : "false");
         SCOPED_JSON *lineage = json_parse(buf_text(&text), text.len, NULL);
-        ck_row(known_files_since(lineage, &owner) == row->since);
+
+        ck_row(known_files_since(lineage, &owner) == row->unbroken_since);
     }
 }
+END_TEST
 
 START_TEST(the_file_must_be_inside_the_span)
 {
@@ -64,11 +149,31 @@ START_TEST(the_file_must_be_inside_the_span)
         uint64_t created, modified;
         bool is_covered;
     } rows[] = {
-        {"inside", {10, 20}, 15, 15, true},
-        {"before the break, with a copy's time", {10, 20}, 9, 15, false},
-        {"a later replica of an earlier object", {10, 20}, 15, 9, false},
-        {"after the departure", {10, 20}, 21, 15, false},
-        {"no attributes and no owner", {0, 0}, 0, 15, false},
+        {.name = "inside",
+         .span = {.from_ms = 10, .until_ms = 20},
+         .created = 15,
+         .modified = 15,
+         .is_covered = true},
+        {.name = "before the break, with a copy's time",
+         .span = {.from_ms = 10, .until_ms = 20},
+         .created = 9,
+         .modified = 15,
+         .is_covered = false},
+        {.name = "a later replica of an earlier object",
+         .span = {.from_ms = 10, .until_ms = 20},
+         .created = 15,
+         .modified = 9,
+         .is_covered = false},
+        {.name = "after the departure",
+         .span = {.from_ms = 10, .until_ms = 20},
+         .created = 21,
+         .modified = 15,
+         .is_covered = false},
+        {.name = "no attributes and no owner",
+         .span = {.from_ms = 0, .until_ms = 0},
+         .created = 0,
+         .modified = 15,
+         .is_covered = false},
     };
 
     FOR_EACH (row, rows) {
@@ -76,10 +181,11 @@ START_TEST(the_file_must_be_inside_the_span)
         ck_row(known_files_include(row->span, &file) == row->is_covered);
     }
 }
+END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("unbroken");
+    Suite *suite = suite_create("tool_known_files");
     (void)suite_case(
         suite, "unbroken",
         (const TTest *const[]){every_break_ends_the_proof, the_file_must_be_inside_the_span, NULL});

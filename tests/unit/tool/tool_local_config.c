@@ -16,7 +16,7 @@ static void write_file(const char *path, const char *text)
     ck_assert_int_eq(fclose(file), 0);
 }
 
-static bool is_text(const char *found, const char *expected)
+static bool equal_or_both_null(const char *found, const char *expected)
 {
     return found && expected ? strcmp(found, expected) == 0 : found == expected;
 }
@@ -27,15 +27,23 @@ START_TEST(a_search_replaces_the_earlier_results)
         const char *name, *file, *text;
         const char *master, *ca, *secret; /* The expected results, or NULL for none. */
     } rows[] = {
-        {"a master", "master.conf", "port = 3100\nsecret = /first\n", "127.0.0.1:3100", NULL,
-         "/first"},
-        {"a master with TLS", "master.conf",
-         "tls-cert = /cert\ntls-ca = /ca\nadvertise = store.example:3000\n",
-         "https://store.example:3000,https://127.0.0.1:3000", "/ca", NULL},
-        {"a volume server", "volume.conf", "master = store.example:3100\nsecret = /second\n",
-         "store.example:3100", NULL, "/second"},
+        {.name = "a master",
+         .file = "master.conf",
+         .text = "port = 3100\nsecret = /first\n",
+         .master = "127.0.0.1:3100",
+         .secret = "/first"},
+        {.name = "a master with TLS",
+         .file = "master.conf",
+         .text = "tls-cert = /cert\ntls-ca = /ca\nadvertise = store.example:3000\n",
+         .master = "https://store.example:3000,https://127.0.0.1:3000",
+         .ca = "/ca"},
+        {.name = "a volume server",
+         .file = "volume.conf",
+         .text = "master = store.example:3100\nsecret = /second\n",
+         .master = "store.example:3100",
+         .secret = "/second"},
         /* The package installs master.conf everywhere, so defaults alone describe no store. */
-        {"no store", "master.conf", "port = 3000\n", NULL, NULL, NULL},
+        {.name = "no store", .file = "master.conf", .text = "port = 3000\n", .master = NULL},
     };
     char dir[] = "/tmp/larder-local-config-XXXXXX";
     ck_assert_ptr_nonnull(mkdtemp(dir));
@@ -51,9 +59,9 @@ START_TEST(a_search_replaces_the_earlier_results)
         local_config_discover();
         ck_assert_int_eq(unlink(buf_text(&path)), 0);
 
-        ck_row(is_text(local_config_master(), row->master));
-        ck_row(is_text(local_config_ca(), row->ca));
-        ck_row(is_text(local_config_secret(), row->secret));
+        ck_row(equal_or_both_null(local_config_master(), row->master));
+        ck_row(equal_or_both_null(local_config_ca(), row->ca));
+        ck_row(equal_or_both_null(local_config_secret(), row->secret));
     }
     ck_assert_int_eq(rmdir(dir), 0);
 }

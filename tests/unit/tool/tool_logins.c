@@ -1,11 +1,15 @@
 /* Tests that the console's logins expire and are limited in number. */
 #include <stdio.h>
 
+#include "tests/unit/rows.h"
 #include "tests/unit/suite.h"
 #include "tools/larder/console/logins.h"
 
+enum { START_MS = 0 };
+enum { ALICE, BOB }; /* The numbers of two access keys. */
+
 /* Signs in with the access key that has this number. */
-static struct login add(struct logins *logins, unsigned key, uint64_t now_ms)
+static struct login sign_in(struct logins *logins, unsigned key, uint64_t now_ms)
 {
     struct login login = {0};
     (void)snprintf(login.key.name, sizeof login.key.name, "key%u", key);
@@ -22,25 +26,31 @@ static bool is_valid(struct logins *logins, const struct login *login, uint64_t 
 START_TEST(a_login_expires)
 {
     struct logins *logins = logins_new();
-    struct login login = add(logins, 0, 0);
-    uint64_t end = (uint64_t)LOGIN_SECONDS * 1000;
+    struct login login = sign_in(logins, ALICE, START_MS);
+    uint64_t end = START_MS + (uint64_t)LOGIN_SECONDS * 1000;
+
     ck_assert(is_valid(logins, &login, end - 1));
     ck_assert(!is_valid(logins, &login, end));
     logins_free(logins);
 }
 END_TEST
 
-/* Access key 0 signs in often enough to fill the table. Its first login ends when the key exceeds
- * LOGINS_PER_KEY, but the older login of access key 1 stays. */
+/* Alice signs in often enough to fill the table. Her first login ends when she exceeds
+ * LOGINS_PER_KEY, but Bob's older login stays. */
 START_TEST(one_key_displaces_only_its_own_logins)
 {
     struct logins *logins = logins_new();
-    struct login other = add(logins, 1, 0), first = add(logins, 0, 1);
-    for (unsigned i = 0; i < LOGINS_MAX; i++) {
-        ck_assert(is_valid(logins, &first, i) == (i < LOGINS_PER_KEY));
-        (void)add(logins, 0, 2 + i);
+    struct login bobs = sign_in(logins, BOB, START_MS);
+    struct login alices_first = sign_in(logins, ALICE, START_MS + 1);
+
+    for (unsigned count = 1; count <= LOGINS_MAX; count++) {
+        /* Alice has signed in `count` times so far. */
+        uint64_t now_ms = START_MS + count;
+        ck_assert(is_valid(logins, &alices_first, now_ms) == (count <= LOGINS_PER_KEY));
+        (void)sign_in(logins, ALICE, now_ms + 1);
     }
-    ck_assert(is_valid(logins, &other, 0));
+
+    ck_assert(is_valid(logins, &bobs, START_MS));
     logins_free(logins);
 }
 END_TEST
@@ -48,11 +58,15 @@ END_TEST
 START_TEST(a_full_table_drops_the_oldest_login)
 {
     struct logins *logins = logins_new();
-    struct login first = add(logins, 0, 0), second = add(logins, 1, 1);
-    for (unsigned i = 2; i <= LOGINS_MAX; i++)
-        (void)add(logins, i, i);
-    ck_assert(!is_valid(logins, &first, 0));
-    ck_assert(is_valid(logins, &second, 0));
+    struct login oldest = sign_in(logins, ALICE, START_MS);
+    struct login second = sign_in(logins, BOB, START_MS + 1);
+
+    /* Further access keys sign in, until there is one login too many. */
+    for (unsigned key = BOB + 1; key <= LOGINS_MAX; key++)
+        (void)sign_in(logins, key, START_MS + key);
+
+    ck_assert(!is_valid(logins, &oldest, START_MS));
+    ck_assert(is_valid(logins, &second, START_MS));
     logins_free(logins);
 }
 END_TEST
@@ -63,18 +77,23 @@ START_TEST(a_login_ends_with_its_access_key_or_after_12_hours)
     static const struct {
         const char *name;
         uint64_t expires_ms, ends_ms; /* When the access key expires, and when the login ends. */
-    } rows[] = {{"a permanent access key", 0, NOW_MS + 12 * HOUR_MS},
-                {"a session of a minute", NOW_MS + MINUTE_MS, NOW_MS + MINUTE_MS},
-                {"a session of a day", NOW_MS + 24 * HOUR_MS, NOW_MS + 12 * HOUR_MS},
-                {"an expired session", 1000, NOW_MS}};
+    } rows[] = {
+        {.name = "a permanent access key", .expires_ms = 0, .ends_ms = NOW_MS + 12 * HOUR_MS},
+        {.name = "a session of a minute",
+         .expires_ms = NOW_MS + MINUTE_MS,
+         .ends_ms = NOW_MS + MINUTE_MS},
+        {.name = "a session of a day",
+         .expires_ms = NOW_MS + 24 * HOUR_MS,
+         .ends_ms = NOW_MS + 12 * HOUR_MS},
+        {.name = "an expired session", .expires_ms = 1000, .ends_ms = NOW_MS},
+    };
 
     struct logins *logins = logins_new();
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        struct login login = {.key.expires_ms = rows[i].expires_ms};
+    FOR_EACH (row, rows) {
+        struct login login = {.key.expires_ms = row->expires_ms};
         ck_assert(logins_add(logins, &login, NOW_MS));
-        ck_assert_msg(is_valid(logins, &login, rows[i].ends_ms - 1) &&
-                          !is_valid(logins, &login, rows[i].ends_ms),
-                      "%s", rows[i].name);
+        ck_row(is_valid(logins, &login, row->ends_ms - 1));
+        ck_row(!is_valid(logins, &login, row->ends_ms));
     }
     logins_free(logins);
 }
@@ -83,16 +102,39 @@ END_TEST
 START_TEST(only_the_complete_id_finds_a_login)
 {
     struct logins *logins = logins_new();
-    struct login login = add(logins, 0, 0), other = add(logins, 0, 0), guess = login;
+    struct login login = sign_in(logins, ALICE, START_MS);
+
+    struct login guess = login;
     guess.id[SHA256_HEX - 1] ^= 1;
-    ck_assert(!is_valid(logins, &guess, 0));
 
-    /* The CSRF token differs from the cookie's ID, and from the token of another login. */
-    ck_assert(strcmp(login.token, login.id) != 0 && strcmp(login.token, other.token) != 0);
+    ck_assert(is_valid(logins, &login, START_MS));
+    ck_assert(!is_valid(logins, &guess, START_MS));
+    logins_free(logins);
+}
+END_TEST
 
-    /* Signing out ends only that login. */
+START_TEST(the_csrf_token_differs_from_the_id_and_from_other_tokens)
+{
+    struct logins *logins = logins_new();
+    struct login login = sign_in(logins, ALICE, START_MS);
+    struct login other = sign_in(logins, ALICE, START_MS);
+
+    ck_assert_str_ne(login.token, login.id);
+    ck_assert_str_ne(login.token, other.token);
+    logins_free(logins);
+}
+END_TEST
+
+START_TEST(signing_out_ends_only_that_login)
+{
+    struct logins *logins = logins_new();
+    struct login login = sign_in(logins, ALICE, START_MS);
+    struct login other = sign_in(logins, ALICE, START_MS);
+
     logins_remove(logins, login.id);
-    ck_assert(!is_valid(logins, &login, 0) && is_valid(logins, &other, 0));
+
+    ck_assert(!is_valid(logins, &login, START_MS));
+    ck_assert(is_valid(logins, &other, START_MS));
     logins_free(logins);
 }
 END_TEST
@@ -104,8 +146,10 @@ int main(void)
                                   a_full_table_drops_the_oldest_login,
                                   a_login_ends_with_its_access_key_or_after_12_hours,
                                   only_the_complete_id_finds_a_login,
+                                  the_csrf_token_differs_from_the_id_and_from_other_tokens,
+                                  signing_out_ends_only_that_login,
                                   NULL};
-    Suite *suite = suite_create("tool/logins");
+    Suite *suite = suite_create("tool_logins");
     (void)suite_case(suite, "logins", tests);
     return suite_run(suite);
 }

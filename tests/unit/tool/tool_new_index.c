@@ -5,39 +5,58 @@
  * volume in another epoch than the index's disk was therefore either down, or used by another
  * master. The command runs on the host "a".
  */
+#include "tests/unit/rows.h"
 #include "tests/unit/suite.h"
 #include "tools/larder/commands/machine/new_index_plan.h"
-
-/* clang-format off */
-#define OWNER(epoch_id, by) {.store = "store", .epoch.id = "" epoch_id, .master = "" by}
-/* clang-format on */
 
 START_TEST(only_another_master_suggests_a_separate_store)
 {
     static const struct {
         const char *name;
-        struct owner home, other; /* The owners of the index's disk and of another volume. */
-        bool expected;
+        struct owner index_disk, other_volume; /* A new disk has no store. */
+        bool may_be_separate;
     } cases[] = {
-        {"one master", OWNER("1", "a:3000"), OWNER("1", "a:3000"), false},
-        {"a former leader of all disks", OWNER("1", "b:3000"), OWNER("1", "b:3000"), false},
-        {"down at a restart", OWNER("2", "a:3000"), OWNER("1", "a:3000"), false},
-        {"another master", OWNER("2", "a:3000"), OWNER("3", "b:3000"), true},
-        {"an unknown master", OWNER("2", "a:3000"), OWNER("3", OWNER_RELEASED), true},
-        {"a new volume", OWNER("2", "a:3000"), {.store = ""}, false},
-        {"a new disk for the index", {.store = ""}, OWNER("1", "b:3000"), false},
+        {.name = "one master",
+         .index_disk = {.store = "store", .epoch.id = "1", .master = "a:3000"},
+         .other_volume = {.store = "store", .epoch.id = "1", .master = "a:3000"},
+         .may_be_separate = false},
+        {.name = "a former leader of all disks",
+         .index_disk = {.store = "store", .epoch.id = "1", .master = "b:3000"},
+         .other_volume = {.store = "store", .epoch.id = "1", .master = "b:3000"},
+         .may_be_separate = false},
+        {.name = "down at a restart",
+         .index_disk = {.store = "store", .epoch.id = "2", .master = "a:3000"},
+         .other_volume = {.store = "store", .epoch.id = "1", .master = "a:3000"},
+         .may_be_separate = false},
+        {.name = "another master",
+         .index_disk = {.store = "store", .epoch.id = "2", .master = "a:3000"},
+         .other_volume = {.store = "store", .epoch.id = "3", .master = "b:3000"},
+         .may_be_separate = true},
+        {.name = "an unknown master",
+         .index_disk = {.store = "store", .epoch.id = "2", .master = "a:3000"},
+         .other_volume = {.store = "store", .epoch.id = "3", .master = OWNER_RELEASED},
+         .may_be_separate = true},
+        {.name = "a new volume",
+         .index_disk = {.store = "store", .epoch.id = "2", .master = "a:3000"},
+         .other_volume = {.store = ""},
+         .may_be_separate = false},
+        {.name = "a new disk for the index",
+         .index_disk = {.store = ""},
+         .other_volume = {.store = "store", .epoch.id = "1", .master = "b:3000"},
+         .may_be_separate = false},
     };
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
-        ck_assert_msg(new_index_may_be_separate(&cases[i].home, &cases[i].other, "a") ==
-                          cases[i].expected,
-                      "%s", cases[i].name);
+
+    FOR_EACH (row, cases) {
+        bool result = new_index_may_be_separate(&row->index_disk, &row->other_volume, "a");
+        ck_row(result == row->may_be_separate);
+    }
 }
 END_TEST
 
 int main(void)
 {
     const TTest *const tests[] = {only_another_master_suggests_a_separate_store, NULL};
-    Suite *suite = suite_create("new_index");
+    Suite *suite = suite_create("tool_new_index");
     (void)suite_case(suite, "new_index", tests);
     return suite_run(suite);
 }

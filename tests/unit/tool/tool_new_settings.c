@@ -1,4 +1,4 @@
-/* How `larder config set` reads its arguments, and which changes it asks about. */
+/* How `larder config set` reads its arguments, and which changes it needs_confirmation about. */
 #include <string.h>
 
 #include "tests/unit/rows.h"
@@ -8,7 +8,7 @@
 enum { WORDS_MAX = 8 };
 
 /* Parses and checks arguments that are separated by '|'. */
-static bool parse(struct new_settings *settings, const char *arguments)
+static bool parse_and_check(struct new_settings *settings, const char *arguments)
 {
     SCOPED_BUF copy = BUF_INIT;
     char *words[WORDS_MAX];
@@ -23,22 +23,31 @@ static bool parse(struct new_settings *settings, const char *arguments)
 START_TEST(each_spelling_gives_the_same_lines)
 {
     static const struct {
-        const char *name, *arguments, *lines;
+        const char *name, *arguments;
+        const char *lines; /* Each parsed setting as "NAME=VALUE;". */
     } rows[] = {
-        {"two words", "s3|9100", "s3=9100;"},
-        {"one word", "s3=9100", "s3=9100;"},
-        {"three words", "s3|=|9100", "s3=9100;"},
-        {"a quoted line", "s3 = 9100", "s3=9100;"},
-        {"capitals and underscores", "Access_Log|all", "access-log=all;"},
-        {"several settings", "relay|on|s3=off|zone|a", "relay=on;s3=off;zone=a;"},
-        {"an empty value", "name|", "name=;"},
-        {"a value with the separator", "zone=a|webhooks=/a=b", "zone=a;webhooks=/a=b;"},
-        {"a value with a comment sign", "webhooks|/a #b", "webhooks=/a #b;"},
+        {.name = "two words", .arguments = "s3|9100", .lines = "s3=9100;"},
+        {.name = "one word", .arguments = "s3=9100", .lines = "s3=9100;"},
+        {.name = "three words", .arguments = "s3|=|9100", .lines = "s3=9100;"},
+        {.name = "a quoted line", .arguments = "s3 = 9100", .lines = "s3=9100;"},
+        {.name = "capitals and underscores",
+         .arguments = "Access_Log|all",
+         .lines = "access-log=all;"},
+        {.name = "several settings",
+         .arguments = "relay|on|s3=off|zone|a",
+         .lines = "relay=on;s3=off;zone=a;"},
+        {.name = "an empty value", .arguments = "name|", .lines = "name=;"},
+        {.name = "a value with the separator",
+         .arguments = "zone=a|webhooks=/a=b",
+         .lines = "zone=a;webhooks=/a=b;"},
+        {.name = "a value with a comment sign",
+         .arguments = "webhooks|/a #b",
+         .lines = "webhooks=/a #b;"},
     };
     FOR_EACH (row, rows) {
         struct new_settings settings = {0};
         SCOPED_BUF lines = BUF_INIT;
-        ck_row(parse(&settings, row->arguments));
+        ck_row(parse_and_check(&settings, row->arguments));
 
         for (size_t i = 0; i < settings.count; i++)
             buf_addf(&lines, "%s=%s;", settings.items[i].spec->name,
@@ -75,7 +84,7 @@ START_TEST(mistakes_and_settings_that_it_cannot_change_are_refused)
     };
     FOR_EACH (row, rows) {
         struct new_settings settings = {0};
-        ck_row(!parse(&settings, row->arguments));
+        ck_row(!parse_and_check(&settings, row->arguments));
         new_settings_free(&settings);
     }
 }
@@ -86,27 +95,48 @@ START_TEST(a_harmful_change_needs_confirmation)
     enum { REPLICAS = 2 }; /* The store's number of replicas before the change. */
     static const struct {
         const char *name, *arguments;
-        bool has_other_machines, asks;
+        bool has_other_machines, needs_confirmation;
     } rows[] = {
-        {"fewer replicas", "replicas|1", false, true},
-        {"fewer replicas with a leading zero", "replicas|01", false, true},
-        {"as many replicas", "replicas|2", false, false},
-        {"automatic replicas", "replicas|auto", false, false},
-        {"failover off", "failover|OFF", true, true},
-        {"failover on", "failover|Yes", true, false},
-        {"the address of the only machine", "advertise|a", false, false},
-        {"the address of one of several", "advertise|a", true, true},
-        {"a port of one of several", "port|4000", true, true},
-        {"another file of access keys", "credentials|/a", false, true},
-        {"no TLS", "tls|off", false, true},
-        {"a harmless setting", "scrub-days|7", true, false},
+        {.name = "fewer replicas", .arguments = "replicas|1", .needs_confirmation = true},
+        {.name = "fewer replicas with a leading zero",
+         .arguments = "replicas|01",
+         .needs_confirmation = true},
+        {.name = "as many replicas", .arguments = "replicas|2", .needs_confirmation = false},
+        {.name = "automatic replicas", .arguments = "replicas|auto", .needs_confirmation = false},
+        {.name = "failover off",
+         .arguments = "failover|OFF",
+         .has_other_machines = true,
+         .needs_confirmation = true},
+        {.name = "failover on",
+         .arguments = "failover|Yes",
+         .has_other_machines = true,
+         .needs_confirmation = false},
+        {.name = "the address of the only machine",
+         .arguments = "advertise|a",
+         .needs_confirmation = false},
+        {.name = "the address of one of several",
+         .arguments = "advertise|a",
+         .has_other_machines = true,
+         .needs_confirmation = true},
+        {.name = "a port of one of several",
+         .arguments = "port|4000",
+         .has_other_machines = true,
+         .needs_confirmation = true},
+        {.name = "another file of access keys",
+         .arguments = "credentials|/a",
+         .needs_confirmation = true},
+        {.name = "no TLS", .arguments = "tls|off", .needs_confirmation = true},
+        {.name = "a harmless setting",
+         .arguments = "scrub-days|7",
+         .has_other_machines = true,
+         .needs_confirmation = false},
     };
     FOR_EACH (row, rows) {
         struct new_settings settings = {0};
-        ck_row(parse(&settings, row->arguments));
+        ck_row(parse_and_check(&settings, row->arguments));
 
         const char *risk = new_setting_risk(&settings.items[0], REPLICAS, row->has_other_machines);
-        ck_row((risk != NULL) == row->asks);
+        ck_row((risk != NULL) == row->needs_confirmation);
         new_settings_free(&settings);
     }
 }
@@ -117,7 +147,7 @@ int main(void)
     const TTest *const tests[] = {each_spelling_gives_the_same_lines,
                                   mistakes_and_settings_that_it_cannot_change_are_refused,
                                   a_harmful_change_needs_confirmation, NULL};
-    Suite *suite = suite_create("new_settings");
+    Suite *suite = suite_create("tool_new_settings");
     (void)suite_case(suite, "new_settings", tests);
     return suite_run(suite);
 }

@@ -3,6 +3,7 @@
 #include <stdlib.h>
 
 #include "common/format/iso_time.h"
+#include "tests/unit/rows.h"
 #include "tests/unit/suite.h"
 #include "tools/larder/offsite/nights/night_rules.h"
 #include "tools/larder/offsite/schedule.h"
@@ -14,42 +15,63 @@ static time_t time_of(const char *text)
     return (time_t)(ms / 1000);
 }
 
-/* A copy begins when the local clock next reaches 03:00. Each case has the present time and the
- * next start. In 2027, the clock skips from 03:00 to 04:00 on March 28, and repeats that hour on
- * October 31. */
+/* A copy begins when the local clock next reaches 03:00.  In 2027, the clock skips from 03:00 to
+ * 04:00 on March 28, and repeats that hour on October 31. */
 START_TEST(summer_time_in_helsinki_skips_no_night)
 {
-    static const char *const cases[][2] = {
-        {"2027-03-27T02:59:00+02:00", "2027-03-27T03:00:00+02:00"},
-        {"2027-03-27T03:00:00+02:00", "2027-03-28T04:00:00+03:00"},
-        {"2027-03-28T04:00:10+03:00", "2027-03-29T03:00:00+03:00"},
-        {"2027-03-28T02:30:00+02:00", "2027-03-28T04:00:00+03:00"},
-        {"2027-10-31T03:00:10+03:00", "2027-11-01T03:00:00+02:00"},
+    static const struct {
+        const char *name;
+        const char *now, *next_start;
+    } cases[] = {
+        {.name = "just before a start",
+         .now = "2027-03-27T02:59:00+02:00",
+         .next_start = "2027-03-27T03:00:00+02:00"},
+        {.name = "the next 03:00 is skipped",
+         .now = "2027-03-27T03:00:00+02:00",
+         .next_start = "2027-03-28T04:00:00+03:00"},
+        {.name = "after the late start",
+         .now = "2027-03-28T04:00:10+03:00",
+         .next_start = "2027-03-29T03:00:00+03:00"},
+        {.name = "just before the skipped hour",
+         .now = "2027-03-28T02:30:00+02:00",
+         .next_start = "2027-03-28T04:00:00+03:00"},
+        {.name = "03:00 will be repeated",
+         .now = "2027-10-31T03:00:10+03:00",
+         .next_start = "2027-11-01T03:00:00+02:00"},
     };
     ck_assert(!setenv("TZ", "EET-2EEST,M3.5.0/3,M10.5.0/4", 1));
     tzset();
 
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
-        ck_assert_msg(offsite_next_night(time_of(cases[i][0])) == time_of(cases[i][1]), "case %zu",
-                      i);
+    FOR_EACH (row, cases)
+        ck_row(offsite_next_night(time_of(row->now)) == time_of(row->next_start));
 }
 END_TEST
 
-/* --keep rounds up to complete days. It refuses a period of less than a day, such as "30" or "6m",
- * whose author probably meant days or months. */
-START_TEST(a_period_is_whole_days)
+START_TEST(a_period_is_rounded_up_to_days)
 {
     static const struct {
         const char *text;
-        int days; /* This is -1 if the text is refused. */
-    } cases[] = {{"30d", 30}, {"365 days", 365}, {"36h", 2},  {"0", 0},       {"30", -1},
-                 {"6m", -1},  {"", -1},          {"-1d", -1}, {"999999d", -1}};
+        uint64_t days;
+    } rows[] = {{"30d", 30}, {"365 days", 365}, {"36h", 2}, {"0", 0}};
 
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    FOR_EACH (row, rows) {
         uint64_t seconds = 0;
-        const char *why = keep_parse(cases[i].text, &seconds);
-        ck_assert_msg((why ? -1 : (int)(seconds / KEEP_DAY_SECONDS)) == cases[i].days, "case %zu",
-                      i);
+        const char *refusal = keep_parse(row->text, &seconds);
+        ck_assert_msg(!refusal, "'%s' was refused", row->text);
+        ck_assert_uint_eq(seconds, row->days * KEEP_DAY_SECONDS);
+    }
+}
+END_TEST
+
+/* "30" and "6m" are less than a day, and their author probably meant days or months. */
+START_TEST(an_invalid_or_very_short_period_is_refused)
+{
+    static const char *const texts[] = {"30", "6m", "", "-1d", "999999d"};
+
+    FOR_EACH (text, texts) {
+        uint64_t seconds = 0;
+        const char *refusal = keep_parse(*text, &seconds);
+        ck_assert_msg(refusal, "'%s' was accepted", *text);
     }
 }
 END_TEST
@@ -59,23 +81,34 @@ START_TEST(the_default_covers_the_nights_that_exist)
 {
     enum { TODAY = 1000 };
     static const struct {
-        uint64_t count, oldest_day, days; /* The nights that exist, and the expected period. */
-    } cases[] = {{0, 0, 30}, {1, TODAY - 5, 30}, {1, TODAY - 365, 365}, {1, TODAY + 99, 30}};
+        const char *name;
+        uint64_t night_count, oldest_day;
+        uint64_t expected_days;
+    } cases[] = {
+        {.name = "no nights", .night_count = 0, .oldest_day = 0, .expected_days = 30},
+        {.name = "a recent night", .night_count = 1, .oldest_day = TODAY - 5, .expected_days = 30},
+        {.name = "an old night", .night_count = 1, .oldest_day = TODAY - 365, .expected_days = 365},
+        {.name = "a night in the future",
+         .night_count = 1,
+         .oldest_day = TODAY + 99,
+         .expected_days = 30},
+    };
 
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        struct night oldest = night_of(cases[i].oldest_day * NIGHT_DAY_MS, true);
-        const struct nights nights = {.items = &oldest, .count = cases[i].count};
+    FOR_EACH (row, cases) {
+        struct night oldest = night_of(row->oldest_day * NIGHT_DAY_MS, /*is_complete=*/true);
+        const struct nights nights = {.items = &oldest, .count = row->night_count};
         ck_assert_uint_eq(keep_default(&nights, (uint64_t)TODAY * NIGHT_DAY_MS),
-                          cases[i].days * KEEP_DAY_SECONDS);
+                          row->expected_days * KEEP_DAY_SECONDS);
     }
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {summer_time_in_helsinki_skips_no_night, a_period_is_whole_days,
-                                  the_default_covers_the_nights_that_exist, NULL};
-    Suite *suite = suite_create("offsite_schedule");
+    const TTest *const tests[] = {
+        summer_time_in_helsinki_skips_no_night, a_period_is_rounded_up_to_days,
+        an_invalid_or_very_short_period_is_refused, the_default_covers_the_nights_that_exist, NULL};
+    Suite *suite = suite_create("tool_offsite_schedule");
     (void)suite_case(suite, "offsite_schedule", tests);
     return suite_run(suite);
 }

@@ -13,31 +13,54 @@ START_TEST(missing_tags_or_another_acl_keep_the_disk)
 {
     static const struct row {
         const char *name;
-        const char *ours, *theirs; /* The lines in the store, and those on the old disk. */
-        bool lacks;                /* The store lacks the old disk's tags, or has another ACL. */
+        const char *in_store, *on_old_disk; /* The header lines. */
+        bool keeps_disk; /* The store lacks the old disk's tags, or has another ACL. */
     } rows[] = {
-        {"another order", TAGS("t=a") ACL("ann"), ACL("ann") TAGS("t=a"), false},
-        {"no tags", "", TAGS("t=a"), true},
-        {"other tags", TAGS("t=b"), TAGS("t=a"), true},
-        {"a longer value", TAGS("t=ab"), TAGS("t=a"), true},
-        {"the store has lost the tags", TAGS(TAGS_LOST), TAGS("t=a"), true},
-        {"the old disk had lost the tags", TAGS("t=a"), TAGS(TAGS_LOST), false},
-        {"only the store has tags", TAGS("t=a"), "", false},
-        {"no ACL", "", ACL("ann"), true},
-        {"another ACL", ACL("bob"), ACL("ann"), true},
-        {"a revoked ACL has returned", ACL("ann"), "", true},
+        {.name = "another order",
+         .in_store = TAGS("t=a") ACL("ann"),
+         .on_old_disk = ACL("ann") TAGS("t=a"),
+         .keeps_disk = false},
+        {.name = "no tags", .in_store = "", .on_old_disk = TAGS("t=a"), .keeps_disk = true},
+        {.name = "other tags",
+         .in_store = TAGS("t=b"),
+         .on_old_disk = TAGS("t=a"),
+         .keeps_disk = true},
+        {.name = "a longer value",
+         .in_store = TAGS("t=ab"),
+         .on_old_disk = TAGS("t=a"),
+         .keeps_disk = true},
+        {.name = "the store has lost the tags",
+         .in_store = TAGS(TAGS_LOST),
+         .on_old_disk = TAGS("t=a"),
+         .keeps_disk = true},
+        {.name = "the old disk had lost the tags",
+         .in_store = TAGS("t=a"),
+         .on_old_disk = TAGS(TAGS_LOST),
+         .keeps_disk = false},
+        {.name = "only the store has tags",
+         .in_store = TAGS("t=a"),
+         .on_old_disk = "",
+         .keeps_disk = false},
+        {.name = "no ACL", .in_store = "", .on_old_disk = ACL("ann"), .keeps_disk = true},
+        {.name = "another ACL",
+         .in_store = ACL("bob"),
+         .on_old_disk = ACL("ann"),
+         .keeps_disk = true},
+        {.name = "a revoked ACL has returned",
+         .in_store = ACL("ann"),
+         .on_old_disk = "",
+         .keeps_disk = true},
     };
 
     FOR_EACH (row, rows)
-        ck_assert_msg(old_sidecar_lacks_access(row->ours, row->theirs) == row->lacks, "%s",
-                      row->name);
+        ck_row(old_sidecar_lacks_access(row->in_store, row->on_old_disk) == row->keeps_disk);
 }
 END_TEST
 
 int main(void)
 {
     const TTest *const tests[] = {missing_tags_or_another_acl_keep_the_disk, NULL};
-    Suite *suite = suite_create("tool/old_sidecar");
+    Suite *suite = suite_create("tool_old_sidecar");
     (void)suite_case(suite, "rules", tests);
     return suite_run(suite);
 }

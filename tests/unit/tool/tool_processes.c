@@ -13,18 +13,18 @@ START_TEST(a_start_after_the_signal_to_stop_leaves_no_process_behind)
     child_set_path(&process->child, "sleep", "sleep");
     child_add(&process->child, "60");
     ck_assert(processes_start(process));
-    pid_t first = process->child.pid;
+    pid_t first_child = process->child.pid;
 
     /* The supervisor receives this signal through a signalfd, and marks every process as
      * unwanted. */
     ck_assert_int_eq(raise(SIGTERM), 0);
-    ck_assert(!processes_wait(processes, 0));
+    ck_assert(!processes_wait(processes, /*ms=*/0));
     ck_assert(!process->wanted);
 
     /* The first child still runs. If a second child took its place, nothing would stop it. */
     ck_assert(processes_start(process));
     processes_stop(processes);
-    ck_assert_int_eq(kill(first, 0), -1); /* The first child no longer exists. */
+    ck_assert_int_eq(kill(first_child, 0), -1); /* The first child no longer exists. */
     processes_free(processes);
 }
 END_TEST
@@ -32,7 +32,7 @@ END_TEST
 int main(void)
 {
     const TTest *const tests[] = {a_start_after_the_signal_to_stop_leaves_no_process_behind, NULL};
-    Suite *suite = suite_create("tool/processes");
+    Suite *suite = suite_create("tool_processes");
     (void)suite_case(suite, "processes", tests);
     return suite_run(suite);
 }

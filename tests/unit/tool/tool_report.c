@@ -5,6 +5,7 @@
  * remember some settings, so deleting a line from a file may leave its value in force. larder warns
  * of that. Each case has a setting's row in the previous report, and its row at this start.
  */
+#include "tests/unit/rows.h"
 #include "tests/unit/suite.h"
 #include "tools/larder/server/settings/report.h"
 
@@ -15,43 +16,88 @@ struct state {
     const char *file;  /* The file that has the line, or had it before it was deleted. */
 };
 
-static const struct {
+static const struct row {
+    const char *name;
     struct state before, now;
     bool is_left_over;
 } cases[] = {
     /* The line was deleted, but the disks or the store remember its value. */
-    {{FROM_FILE, "a", "/f:1", "/f"}, {FROM_DISK, "a", "", ""}, true},
-    {{FROM_FILE, "a", "/f:1", "/f"}, {FROM_STORE, "a", "", ""}, true},
+    {.name = "the disks remember",
+     .before = {.origin = FROM_FILE, .value = "a", .place = "/f:1", .file = "/f"},
+     .now = {.origin = FROM_DISK, .value = "a"},
+     .is_left_over = true},
+    {.name = "the store remembers",
+     .before = {.origin = FROM_FILE, .value = "a", .place = "/f:1", .file = "/f"},
+     .now = {.origin = FROM_STORE, .value = "a"},
+     .is_left_over = true},
     /* The warning outlasts further starts, until another machine changes the value. */
-    {{FROM_STORE, "a", "", "/f"}, {FROM_STORE, "a", "", ""}, true},
-    {{FROM_STORE, "a", "", "/f"}, {FROM_STORE, "b", "", ""}, false},
+    {.name = "a further start",
+     .before = {.origin = FROM_STORE, .value = "a", .file = "/f"},
+     .now = {.origin = FROM_STORE, .value = "a"},
+     .is_left_over = true},
+    {.name = "another machine changes the value",
+     .before = {.origin = FROM_STORE, .value = "a", .file = "/f"},
+     .now = {.origin = FROM_STORE, .value = "b"},
+     .is_left_over = false},
     /* The line has returned, or has moved to the command line. */
-    {{FROM_DISK, "a", "", "/f"}, {FROM_FILE, "a", "/f:2", "/f"}, false},
-    {{FROM_FILE, "a", "/f:1", "/f"}, {FROM_COMMAND_LINE, "a", "command line", ""}, false},
+    {.name = "the line returns",
+     .before = {.origin = FROM_DISK, .value = "a", .file = "/f"},
+     .now = {.origin = FROM_FILE, .value = "a", .place = "/f:2", .file = "/f"},
+     .is_left_over = false},
+    {.name = "the line moves to the command line",
+     .before = {.origin = FROM_FILE, .value = "a", .place = "/f:1", .file = "/f"},
+     .now = {.origin = FROM_COMMAND_LINE, .value = "a", .place = "command line"},
+     .is_left_over = false},
     /* The line stated the default, or the store overrode it. */
-    {{FROM_FILE, "a", "/f:1", "/f"}, {FROM_DEFAULT, "a", "", ""}, false},
-    {{FROM_STORE, "a", "/f:1", "/f"}, {FROM_STORE, "a", "", ""}, false},
-    {{FROM_FILE, "a", "/f:1", "/f"}, {FROM_STORE, "b", "/f:1", "/f"}, false},
+    {.name = "the line stated the default",
+     .before = {.origin = FROM_FILE, .value = "a", .place = "/f:1", .file = "/f"},
+     .now = {.origin = FROM_DEFAULT, .value = "a"},
+     .is_left_over = false},
+    {.name = "an overridden line is deleted",
+     .before = {.origin = FROM_STORE, .value = "a", .place = "/f:1", .file = "/f"},
+     .now = {.origin = FROM_STORE, .value = "a"},
+     .is_left_over = false},
+    {.name = "the store overrides the line",
+     .before = {.origin = FROM_FILE, .value = "a", .place = "/f:1", .file = "/f"},
+     .now = {.origin = FROM_STORE, .value = "b", .place = "/f:1", .file = "/f"},
+     .is_left_over = false},
     /* There never was a line. */
-    {{FROM_COMMAND_LINE, "a", "command line", ""}, {FROM_DISK, "a", "", ""}, false},
-    {{FROM_STORE, "a", "", ""}, {FROM_STORE, "a", "", ""}, false},
+    {.name = "an option is dropped",
+     .before = {.origin = FROM_COMMAND_LINE, .value = "a", .place = "command line"},
+     .now = {.origin = FROM_DISK, .value = "a"},
+     .is_left_over = false},
+    {.name = "only the store has the setting",
+     .before = {.origin = FROM_STORE, .value = "a"},
+     .now = {.origin = FROM_STORE, .value = "a"},
+     .is_left_over = false},
 };
 
 static struct setting_row row_of(const struct state *state)
 {
-    return (struct setting_row){"zone",       state->value, "", state->origin,
-                                state->place, state->file,  0,  ""};
+    return (struct setting_row){.name = "zone",
+                                .value = state->value,
+                                .standard = "",
+                                .origin = state->origin,
+                                .place = state->place ? state->place : "",
+                                .file = state->file ? state->file : "",
+                                .obstacle = ""};
 }
 
 START_TEST(only_the_value_of_a_deleted_line_is_left_over)
 {
+    const struct row *row = &cases[_i];
+
+    /* The previous report is stored as JSON between the two starts. */
+    const struct setting_row written = row_of(&row->before);
     SCOPED_BUF text = BUF_INIT;
-    struct setting_row before = row_of(&cases[_i].before), now = row_of(&cases[_i].now);
-    setting_row_write(&before, &text);
+    setting_row_write(&written, &text);
     SCOPED_JSON *stored = json_parse(buf_text(&text), text.len, NULL);
-    before = setting_row_read(stored);
+    const struct setting_row before = setting_row_read(stored);
+
+    struct setting_row now = row_of(&row->now);
     setting_follow(&now, &before);
-    ck_assert_int_eq(setting_is_left_over(&now), cases[_i].is_left_over);
+
+    ck_row(setting_is_left_over(&now) == row->is_left_over);
 }
 END_TEST
 
@@ -59,7 +105,6 @@ int main(void)
 {
     Suite *suite = suite_create("tool_report");
     TCase *tcase = suite_case(suite, "report", (const TTest *const[]){NULL});
-    tcase_add_loop_test(tcase, only_the_value_of_a_deleted_line_is_left_over, 0,
-                        sizeof cases / sizeof *cases);
+    tcase_add_loop_test(tcase, only_the_value_of_a_deleted_line_is_left_over, 0, ROW_COUNT(cases));
     return suite_run(suite);
 }
