@@ -1,31 +1,41 @@
-/* When changed files are due for a reload: real files, on a fake clock. */
+/*
+ * Tests when a server reloads watched files that have changed.
+ *
+ * A reload is due once no file has changed for the quiet time, FILE_WATCH_QUIET_MS. The watch
+ * notices a change only when file_watch_is_due() polls it. Each test begins with a watch on two
+ * real, empty files. The clock is fake.
+ */
 #include <fcntl.h>
 #include <unistd.h>
 
 #include "common/base/files/file_watch.h"
 #include "tests/flow/fakes/fake_loop.h"
 
-static char paths[2][32];
+enum { FIRST_FILE, SECOND_FILE, FILE_COUNT };
+enum { MINUTE_MS = 60000 };
+
+static char paths[FILE_COUNT][32];
 static struct file_watch watch;
 
 static void setup(void)
 {
-    for (size_t i = 0; i < 2; i++) {
+    for (size_t i = 0; i < FILE_COUNT; i++) {
         (void)snprintf(paths[i], sizeof paths[i], "/tmp/larder-watch.XXXXXX");
-        ck_assert_int_eq(close(mkstemp(paths[i])), 0);
+        int fd = mkstemp(paths[i]);
+        ck_assert_int_eq(close(fd), 0);
     }
-    watch = (struct file_watch){.paths = {paths[0], paths[1]}};
+    watch = (struct file_watch){.paths = {paths[FIRST_FILE], paths[SECOND_FILE]}};
     file_watch_mark(&watch);
 }
 
 static void teardown(void)
 {
-    for (size_t i = 0; i < 2; i++)
+    for (size_t i = 0; i < FILE_COUNT; i++)
         (void)unlink(paths[i]);
 }
 
 /* Appends a byte, polls so that the watch notices it, and returns the open descriptor. */
-static int begin_writing(size_t file)
+static int open_append_and_poll(size_t file)
 {
     int fd = open(paths[file], O_WRONLY | O_APPEND | O_CLOEXEC);
     ck_assert_int_eq(write(fd, "x", 1), 1);
@@ -33,53 +43,68 @@ static int begin_writing(size_t file)
     return fd;
 }
 
-static void append_to(size_t file)
+static void append_and_poll(size_t file)
 {
-    ck_assert_int_eq(close(begin_writing(file)), 0);
+    int fd = open_append_and_poll(file);
+    ck_assert_int_eq(close(fd), 0);
 }
 
-static bool is_due_after(uint64_t ms)
+START_TEST(a_change_causes_one_reload_after_the_quiet_time)
 {
-    time_passes(ms);
-    return file_watch_is_due(&watch);
-}
+    /* Nothing is due while the files are unchanged. */
+    time_passes(FILE_WATCH_QUIET_MS);
+    ck_assert(!file_watch_is_due(&watch));
 
-START_TEST(one_reload_follows_the_quiet_time)
-{
-    ck_assert(!is_due_after(FILE_WATCH_QUIET_MS));
-    append_to(0);
-    ck_assert(!is_due_after(FILE_WATCH_QUIET_MS - 1));
-    ck_assert(is_due_after(1));
+    append_and_poll(FIRST_FILE);
+    time_passes(FILE_WATCH_QUIET_MS - 1);
+    ck_assert(!file_watch_is_due(&watch));
+    time_passes(1);
+    ck_assert(file_watch_is_due(&watch));
+
     file_watch_mark(&watch); /* A server does this when it reloads the files. */
-    ck_assert(!is_due_after(FILE_WATCH_QUIET_MS));
+    time_passes(FILE_WATCH_QUIET_MS);
+    ck_assert(!file_watch_is_due(&watch));
 }
 END_TEST
 
 START_TEST(a_slow_writer_of_either_file_delays_the_reload)
 {
-    for (size_t i = 0; i < 10; i++) {
-        append_to(i % 2);
-        ck_assert(!is_due_after(FILE_WATCH_QUIET_MS - 1));
+    for (int round = 0; round < 5; round++) {
+        append_and_poll(FIRST_FILE);
+        time_passes(FILE_WATCH_QUIET_MS - 1);
+        ck_assert(!file_watch_is_due(&watch));
+
+        append_and_poll(SECOND_FILE);
+        time_passes(FILE_WATCH_QUIET_MS - 1);
+        ck_assert(!file_watch_is_due(&watch));
     }
-    ck_assert(is_due_after(1));
+
+    time_passes(1);
+    ck_assert(file_watch_is_due(&watch));
 }
 END_TEST
 
 /* The server did not poll for a long time, so it cannot know how recent the change is. */
-START_TEST(a_stalled_server_waits_again)
+START_TEST(a_stalled_server_waits_for_the_quiet_time_again)
 {
-    append_to(0);
-    fake_now += 60000;
-    append_to(0);
-    ck_assert(is_due_after(FILE_WATCH_QUIET_MS));
+    append_and_poll(FIRST_FILE);
+    fake_now += MINUTE_MS;
+
+    append_and_poll(FIRST_FILE);
+    ck_assert(!file_watch_is_due(&watch));
+
+    time_passes(FILE_WATCH_QUIET_MS);
+    ck_assert(file_watch_is_due(&watch));
 }
 END_TEST
 
 START_TEST(the_reload_waits_until_the_writer_closes_the_file)
 {
-    int fd = begin_writing(1);
-    ck_assert(!is_due_after(60000));
+    int fd = open_append_and_poll(SECOND_FILE);
+    time_passes(MINUTE_MS);
+    ck_assert(!file_watch_is_due(&watch));
     ck_assert(watch.postponed);
+
     ck_assert_int_eq(close(fd), 0);
     ck_assert(file_watch_is_due(&watch));
 }
@@ -87,9 +112,9 @@ END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{one_reload_follows_the_quiet_time, 1},
+    const struct played tests[] = {{a_change_causes_one_reload_after_the_quiet_time, 1},
                                    {a_slow_writer_of_either_file_delays_the_reload, 1},
-                                   {a_stalled_server_waits_again, 1},
+                                   {a_stalled_server_waits_for_the_quiet_time_again, 1},
                                    {the_reload_waits_until_the_writer_closes_the_file, 1},
                                    {NULL, 0}};
     return play_all("common_file_watch", tests, setup, teardown);

@@ -15,64 +15,131 @@ START_TEST(only_an_idle_process_skips_checks)
 {
     static const struct {
         const char *name;
-        int worked_ms, checked_ms; /* how long ago */
-        bool is_idle, skips;
+        int ms_since_work;   /* The time since the process last had work, or NEVER. */
+        int ms_since_check;  /* The time since the job last made its check, or NEVER. */
+        bool is_idle, skips; /* These are the expected results. */
     } rows[] = {
         /* This row must come first, because the module remembers the work of any other row. */
-        {"no work so far", NEVER, PERIOD_MS, .is_idle = false},
-        {"work just now", 0, PERIOD_MS, .is_idle = false},
-        {"almost idle", IDLE_AFTER_MS - 1, PERIOD_MS, .is_idle = false},
-        {"idle", IDLE_AFTER_MS + 100, PERIOD_MS, .is_idle = true, .skips = true},
-        {"the job's first check", IDLE_AFTER_MS + 100, NEVER, .is_idle = true},
-        {"a check is almost due", IDLE_AFTER_MS + 100, IDLE_CHECK_MS - 1, .is_idle = true,
+        {.name = "no work so far",
+         .ms_since_work = NEVER,
+         .ms_since_check = PERIOD_MS,
+         .is_idle = false},
+        {.name = "work just now",
+         .ms_since_work = 0,
+         .ms_since_check = PERIOD_MS,
+         .is_idle = false},
+        {.name = "almost idle",
+         .ms_since_work = IDLE_AFTER_MS - 1,
+         .ms_since_check = PERIOD_MS,
+         .is_idle = false},
+        {.name = "idle",
+         .ms_since_work = IDLE_AFTER_MS + 100,
+         .ms_since_check = PERIOD_MS,
+         .is_idle = true,
          .skips = true},
-        {"a check is due", IDLE_AFTER_MS + 100, IDLE_CHECK_MS, .is_idle = true},
-        {"idle for ten minutes", 600000, PERIOD_MS, .is_idle = true, .skips = true},
-        {"new work ends idleness at once", 0, 0, .is_idle = false},
+        {.name = "the job's first check",
+         .ms_since_work = IDLE_AFTER_MS + 100,
+         .ms_since_check = NEVER,
+         .is_idle = true},
+        {.name = "a check is almost due",
+         .ms_since_work = IDLE_AFTER_MS + 100,
+         .ms_since_check = IDLE_CHECK_MS - 1,
+         .is_idle = true,
+         .skips = true},
+        {.name = "a check is due",
+         .ms_since_work = IDLE_AFTER_MS + 100,
+         .ms_since_check = IDLE_CHECK_MS,
+         .is_idle = true},
+        {.name = "idle for ten minutes",
+         .ms_since_work = 600000,
+         .ms_since_check = PERIOD_MS,
+         .is_idle = true,
+         .skips = true},
+        {.name = "new work ends idleness at once",
+         .ms_since_work = 0,
+         .ms_since_check = 0,
+         .is_idle = false},
     };
 
     FOR_EACH (row, rows) {
-        fake_now += 100000;
-        if (row->worked_ms != NEVER) {
+        fake_now += 100000; /* This leaves the work of the previous row far behind. */
+        if (row->ms_since_work != NEVER) {
             idle_note_work();
-            fake_now += (unsigned)row->worked_ms;
+            fake_now += (unsigned)row->ms_since_work;
         }
-        uint64_t before = row->checked_ms == NEVER ? 0 : fake_now - (unsigned)row->checked_ms;
-        uint64_t checked_ms = before;
+        uint64_t previous_check_ms = 0;
+        if (row->ms_since_check != NEVER)
+            previous_check_ms = fake_now - (unsigned)row->ms_since_check;
 
         ck_row(idle_now() == row->is_idle);
-        ck_row(idle_may_skip(&checked_ms) == row->skips);
-        ck_assert_uint_eq(checked_ms, row->skips ? before : fake_now);
+
+        /* idle_may_skip() records the time of a check that it does not skip. */
+        uint64_t last_check_ms = previous_check_ms;
+        bool skipped = idle_may_skip(&last_check_ms);
+        ck_row(skipped == row->skips);
+        ck_row(last_check_ms == (row->skips ? previous_check_ms : fake_now));
     }
 }
 END_TEST
 
-START_TEST(idle_jobs_tick_together)
+/* Advances the clock so that it is not at a multiple of PERIOD_MS. */
+static void work_and_pause_briefly(void)
 {
-    /* A busy process keeps the job's own period. */
     idle_note_work();
     fake_now += 123;
-    ck_assert_uint_eq(idle_delay_ms(PERIOD_MS), PERIOD_MS);
+}
 
-    /* An idle process aligns its ticks with the wall clock, so that its jobs wake up together. */
+static void become_idle(void)
+{
+    work_and_pause_briefly();
     fake_now += 2 * (uint64_t)IDLE_AFTER_MS;
-    for (unsigned i = 0; i < 3; i++) {
-        unsigned delay_ms = idle_delay_ms(PERIOD_MS);
-        ck_assert_uint_eq(delay_ms, i ? PERIOD_MS : PERIOD_MS - loop_wall_ms() % PERIOD_MS);
-        fake_now += delay_ms;
-    }
+}
 
-    /* A short period is stretched only while the process is idle. */
-    ck_assert_uint_eq(idle_delay_ms(IDLE_TICK_MS / 2), IDLE_TICK_MS);
+START_TEST(a_busy_process_keeps_the_period_of_a_job)
+{
+    work_and_pause_briefly();
+
+    ck_assert_uint_eq(idle_delay_ms(PERIOD_MS), PERIOD_MS);
+}
+END_TEST
+
+/* All jobs of the process then wake up together. */
+START_TEST(an_idle_process_aligns_its_ticks_with_the_wall_clock)
+{
+    become_idle();
+
+    /* The first delay ends at the next multiple of the period. */
+    unsigned first_delay_ms = idle_delay_ms(PERIOD_MS);
+    ck_assert_uint_eq(first_delay_ms, PERIOD_MS - loop_wall_ms() % PERIOD_MS);
+
+    /* The later delays are full periods. */
+    fake_now += first_delay_ms;
+    ck_assert_uint_eq(idle_delay_ms(PERIOD_MS), PERIOD_MS);
+    fake_now += PERIOD_MS;
+    ck_assert_uint_eq(idle_delay_ms(PERIOD_MS), PERIOD_MS);
+}
+END_TEST
+
+START_TEST(a_short_period_is_stretched_only_while_the_process_is_idle)
+{
+    const unsigned short_period_ms = IDLE_TICK_MS / 2;
+    become_idle();
+    fake_now += IDLE_TICK_MS - loop_wall_ms() % IDLE_TICK_MS; /* An aligned tick is due now. */
+
+    ck_assert_uint_eq(idle_delay_ms(short_period_ms), IDLE_TICK_MS);
+
     idle_note_work();
-    ck_assert_uint_eq(idle_delay_ms(IDLE_TICK_MS / 2), IDLE_TICK_MS / 2);
+    ck_assert_uint_eq(idle_delay_ms(short_period_ms), short_period_ms);
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {only_an_idle_process_skips_checks, idle_jobs_tick_together, NULL};
-    Suite *suite = suite_create("idle");
-    (void)suite_case(suite, "idle", tests);
+    const TTest *const tests[] = {only_an_idle_process_skips_checks,
+                                  a_busy_process_keeps_the_period_of_a_job,
+                                  an_idle_process_aligns_its_ticks_with_the_wall_clock,
+                                  a_short_period_is_stretched_only_while_the_process_is_idle, NULL};
+    Suite *suite = suite_create("common_idle");
+    (void)suite_case(suite, "common_idle", tests);
     return suite_run(suite);
 }

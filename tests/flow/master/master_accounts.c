@@ -28,6 +28,7 @@
 #include "tests/flow/fakes/fake_loop.h"
 #include "tests/unit/common/access/token_fixture.h"
 #include "tests/unit/fake.h"
+#include "tests/unit/rows.h"
 
 /* This table has the accounts "a" and "b". The account "gone" was removed at revision 100. */
 #define TABLE    "100 0\n50 0 0 a 1 read\n50 0 0 b 2 read\n100 0 0 gone\n"
@@ -48,6 +49,8 @@ static struct config config;
 static struct master fake_master;
 static struct worker fake_worker = {.master = &fake_master, .random = 1};
 static struct bucket_settings settings;
+
+/* The change that the master has asked to store. complete_change() ends it. */
 static struct {
     settings_changed *done;
     void *arg;
@@ -153,7 +156,8 @@ static void set_document(const char *document)
 {
     free(settings.text[SETTING_ACCOUNTS]);
     settings.text[SETTING_ACCOUNTS] = strdup(document);
-    settings.digest = ++settings.number;
+    settings.number++;
+    settings.digest = settings.number;
 }
 
 static void set_table(const char *table)
@@ -188,24 +192,31 @@ static void stop(void)
     fake_master = (struct master){.config = &config};
 }
 
-/* Restarts the master with this table and this credentials file. Either may be NULL. */
-static void start(const char *table, enum flaw with, const char *file, enum account_source role)
+#define NO_TABLE NULL
+#define NO_FILE  NULL
+
+/* Restarts the master with this table and this credentials file. The master first loads the table
+ * from an intact index. RESTORED, INCOMPLETE and UNREAD apply from the next refresh on. */
+static void restart_master(const char *table, enum flaw new_flaw, const char *file,
+                           enum account_source role)
 {
     SCOPED_BUF why = BUF_INIT;
     char problem[SECRET_WHY];
     stop();
-    use_secret(with == OTHER_SECRET || with == PREVIOUS_SECRET ? ANOTHER_SECRET : CLUSTER_SECRET);
+
+    bool has_another_secret = new_flaw == OTHER_SECRET || new_flaw == PREVIOUS_SECRET;
+    use_secret(has_another_secret ? ANOTHER_SECRET : CLUSTER_SECRET);
     if (table)
         set_table(table);
     use_secret(CLUSTER_SECRET);
-    ck_assert(
-        secret_setup_previous(with == PREVIOUS_SECRET ? file_with(ANOTHER_SECRET) : NULL, problem));
+    ck_assert(secret_setup_previous(new_flaw == PREVIOUS_SECRET ? file_with(ANOTHER_SECRET) : NULL,
+                                    problem));
     config =
         (struct config){.credentials = file ? file_with(file) : NULL, .credentials_role = role};
     ck_assert(!accounts_open(&fake_master, &why));
     flaw = INTACT;
     accounts_refresh(&fake_master);
-    flaw = with;
+    flaw = new_flaw;
 }
 
 /* `expected` lists the access keys that exist and have not expired. */
@@ -229,57 +240,133 @@ static void assert_in_force(const char *name, const char *expected)
 START_TEST(accounts_that_may_be_outdated_grant_nothing)
 {
     static const struct {
-        const char *name, *table, *file, *in_force;
-        const char *cause; /* A part of the reason why some accounts may be missing. */
+        const char *name, *table, *file;
+        const char *in_force; /* The access keys that are expected to work. */
+        const char *cause;    /* A part of the reason why some accounts may be missing. */
         enum flaw flaw;
         enum account_source role;
     } rows[] = {
-        {"an intact index", TABLE, OWN_FILE, .in_force = "a b own"},
-        {"no file", TABLE, .in_force = "a b"},
-        {"expired by the later clock", TABLE, "own 3 read,expires=1970-01-02", .in_force = "a b"},
-        {"a restored index", TABLE, OWN_FILE, "own", "restored", .flaw = RESTORED},
-        {"an incomplete index", TABLE, OWN_FILE, "own", "not received", .flaw = INCOMPLETE},
-        {"no table so far", NULL, OWN_FILE, "own", "not received", .flaw = INCOMPLETE},
-        {"an unread table", TABLE, OWN_FILE, "own", "cannot be read", .flaw = UNREAD},
-        {"another secret", TABLE, NULL, "", "another cluster secret", .flaw = OTHER_SECRET},
-        {"the previous secret", TABLE, NULL, "a b", .flaw = PREVIOUS_SECRET},
-        {"an invalid table", TABLE "101 0 0 c\n", NULL, "", .cause = "cannot parse"},
-        {"an empty mirror", NULL, "", "", "not received", .role = SOURCE_MIRROR},
-        {"an old mirror confirms only equal secret keys", TABLE,
-         "a 1 write\nb 9 read\ngone 4 read\n#revision=40\n", "a", "restored", RESTORED,
-         SOURCE_MIRROR},
-        {"a newer mirror stands in", TABLE, OWN_FILE "#revision=200\n", "own", "restored", RESTORED,
-         SOURCE_MIRROR},
+        {.name = "an intact index", .table = TABLE, .file = OWN_FILE, .in_force = "a b own"},
+        {.name = "no file", .table = TABLE, .in_force = "a b"},
+        {.name = "expired by the later clock",
+         .table = TABLE,
+         .file = "own 3 read,expires=1970-01-02",
+         .in_force = "a b"},
+        {.name = "a restored index",
+         .table = TABLE,
+         .file = OWN_FILE,
+         .in_force = "own",
+         .cause = "restored",
+         .flaw = RESTORED},
+        {.name = "an incomplete index",
+         .table = TABLE,
+         .file = OWN_FILE,
+         .in_force = "own",
+         .cause = "not received",
+         .flaw = INCOMPLETE},
+        {.name = "no table so far",
+         .table = NO_TABLE,
+         .file = OWN_FILE,
+         .in_force = "own",
+         .cause = "not received",
+         .flaw = INCOMPLETE},
+        {.name = "an unread table",
+         .table = TABLE,
+         .file = OWN_FILE,
+         .in_force = "own",
+         .cause = "cannot be read",
+         .flaw = UNREAD},
+        {.name = "another secret",
+         .table = TABLE,
+         .file = NO_FILE,
+         .in_force = "",
+         .cause = "another cluster secret",
+         .flaw = OTHER_SECRET},
+        {.name = "the previous secret",
+         .table = TABLE,
+         .file = NO_FILE,
+         .in_force = "a b",
+         .flaw = PREVIOUS_SECRET},
+        {.name = "an invalid table",
+         .table = TABLE "101 0 0 c\n",
+         .file = NO_FILE,
+         .in_force = "",
+         .cause = "cannot parse"},
+        {.name = "an empty mirror",
+         .table = NO_TABLE,
+         .file = "",
+         .in_force = "",
+         .cause = "not received",
+         .role = SOURCE_MIRROR},
+        {.name = "an old mirror confirms only equal secret keys",
+         .table = TABLE,
+         .file = "a 1 write\nb 9 read\ngone 4 read\n#revision=40\n",
+         .in_force = "a",
+         .cause = "restored",
+         .flaw = RESTORED,
+         .role = SOURCE_MIRROR},
+        {.name = "a newer mirror stands in",
+         .table = TABLE,
+         .file = OWN_FILE "#revision=200\n",
+         .in_force = "own",
+         .cause = "restored",
+         .flaw = RESTORED,
+         .role = SOURCE_MIRROR},
     };
 
     FOR_EACH (row, rows) {
-        start(row->table, row->flaw, row->file, row->role);
+        restart_master(row->table, row->flaw, row->file, row->role);
         assert_in_force(row->name, row->in_force);
         assert_cause(row->name, credentials_why_incomplete(fake_master.credentials), row->cause);
     }
 }
 END_TEST
 
+/* The user has the built-in policy "readwrite". A stored policy of that name takes precedence. */
 START_TEST(a_built_in_policy_is_suspended_while_a_stricter_one_may_exist)
 {
 #define USER     "own 3 download #+iam policies=readwrite\n"
 #define STRICTER "policy#readwrite none download #+iam document={}\n"
     const struct {
-        const char *name, *table, *file, *document;
+        const char *name, *table, *file;
+        const char *document; /* The policy that is expected to apply to the user. */
         enum flaw flaw;
         enum account_source role;
     } rows[] = {
-        {"an intact index", TABLE, USER, builtin_policy("readwrite"), INTACT, SOURCE_SEPARATE},
-        {"a restored index", TABLE, USER, POLICY_DENY_ALL, RESTORED, SOURCE_SEPARATE},
-        {"a restored policy", TABLE "50 0 0 " STRICTER, USER, POLICY_DENY_ALL, RESTORED,
-         SOURCE_IMPORT},
-        {"the file has the policy", TABLE, USER STRICTER, "{}", RESTORED, SOURCE_SEPARATE},
-        {"a mirror would have it", TABLE, USER, builtin_policy("readwrite"), RESTORED,
-         SOURCE_MIRROR},
+        {.name = "an intact index",
+         .table = TABLE,
+         .file = USER,
+         .document = builtin_policy("readwrite"),
+         .flaw = INTACT,
+         .role = SOURCE_SEPARATE},
+        {.name = "a restored index",
+         .table = TABLE,
+         .file = USER,
+         .document = POLICY_DENY_ALL,
+         .flaw = RESTORED,
+         .role = SOURCE_SEPARATE},
+        {.name = "a restored policy",
+         .table = TABLE "50 0 0 " STRICTER,
+         .file = USER,
+         .document = POLICY_DENY_ALL,
+         .flaw = RESTORED,
+         .role = SOURCE_IMPORT},
+        {.name = "the file has the policy",
+         .table = TABLE,
+         .file = USER STRICTER,
+         .document = "{}",
+         .flaw = RESTORED,
+         .role = SOURCE_SEPARATE},
+        {.name = "a mirror would have it",
+         .table = TABLE,
+         .file = USER,
+         .document = builtin_policy("readwrite"),
+         .flaw = RESTORED,
+         .role = SOURCE_MIRROR},
     };
     FOR_EACH (row, rows) {
         struct account *user;
-        start(row->table, row->flaw, row->file, row->role);
+        restart_master(row->table, row->flaw, row->file, row->role);
         accounts_refresh(&fake_master);
 
         ck_assert(credentials_find(fake_master.credentials, "own", &user));
@@ -292,13 +379,16 @@ END_TEST
 START_TEST(a_reload_revokes_at_once)
 {
     SCOPED_BUF why = BUF_INIT;
-    start(NULL, INTACT, "a 1 read\n" OWN_FILE, SOURCE_SEPARATE);
+    restart_master(NO_TABLE, INTACT, "a 1 read\n" OWN_FILE, SOURCE_SEPARATE);
+
     config.credentials = file_with(OWN_FILE);
     ck_assert(!accounts_reload(&fake_master, &why));
+
     assert_in_force("after the reload", "own");
 }
 END_TEST
 
+/* accounts_catch_up() calls this to retry the lookup. It returns false if it does not catch up. */
 static void find_own(void *account)
 {
     ck_assert(credentials_find(fake_master.credentials, "own", account));
@@ -307,7 +397,7 @@ static void find_own(void *account)
 START_TEST(a_follower_notices_new_and_revoked_accounts)
 {
     struct account *account = NULL;
-    start(TABLE, INTACT, NULL, SOURCE_SEPARATE);
+    restart_master(TABLE, INTACT, NO_FILE, SOURCE_SEPARATE);
     fake_master.cluster = (struct cluster *)&config; /* Only the fakes get it. */
 
     /* Only an unknown access key or a wrong signature makes the follower catch up. */
@@ -330,18 +420,27 @@ START_TEST(after_a_new_cluster_secret_a_master_catches_up_first)
     static const struct {
         const char *name, *in_force;
         enum flaw flaw;
-        enum status readiness;
+        enum status readiness; /* The result of cluster_ready(). */
     } rows[] = {
-        {"it was down throughout", "", PREVIOUS_SECRET, ST_LAGGING},
-        {"it has caught up", "a b own", PREVIOUS_SECRET, ST_OK},
-        {"only the leader is missing", "a b own", PREVIOUS_SECRET, ST_NOT_LEADER},
-        {"a later outage", "a b own", INTACT, ST_LAGGING},
+        {.name = "it was down throughout",
+         .in_force = "",
+         .flaw = PREVIOUS_SECRET,
+         .readiness = ST_LAGGING},
+        {.name = "it has caught up",
+         .in_force = "a b own",
+         .flaw = PREVIOUS_SECRET,
+         .readiness = ST_OK},
+        {.name = "only the leader is missing",
+         .in_force = "a b own",
+         .flaw = PREVIOUS_SECRET,
+         .readiness = ST_NOT_LEADER},
+        {.name = "a later outage", .in_force = "a b own", .flaw = INTACT, .readiness = ST_LAGGING},
     };
 
     FOR_EACH (row, rows) {
-        start(TABLE, row->flaw, OWN_FILE, SOURCE_SEPARATE);
-        fake_master.cluster = (struct cluster *)&config;
-        config.previous_secret = config.credentials; /* It is not read. */
+        restart_master(TABLE, row->flaw, OWN_FILE, SOURCE_SEPARATE);
+        fake_master.cluster = (struct cluster *)&config; /* Only the fakes get it. */
+        config.previous_secret = config.credentials;     /* It is not read. */
         readiness = row->readiness;
 
         assert_in_force(row->name, row->in_force);
@@ -355,14 +454,16 @@ START_TEST(after_a_new_cluster_secret_a_master_catches_up_first)
 }
 END_TEST
 
-static enum status remove_a(void *arg UNUSED, struct account_table *table, struct buf *why UNUSED)
+/* This edit revokes the account "a". */
+static enum status revoke_account_a(void *arg UNUSED, struct account_table *table,
+                                    struct buf *why UNUSED)
 {
     account_table_set(table, "a", NULL);
     return ST_OK;
 }
 
-static void changed(void *arg, enum status st, const char *why UNUSED,
-                    const struct account_table *table UNUSED)
+static void record_result(void *arg, enum status st, const char *why UNUSED,
+                          const struct account_table *table UNUSED)
 {
     *(enum status *)arg = st;
     note("done");
@@ -374,45 +475,81 @@ START_TEST(a_revocation_succeeds_only_if_it_is_stored)
         const char *name, *table, *in_force;
         const char *rival; /* Another change stores this table first. */
         enum flaw flaw;
-        bool discards;      /* The change asks to replace a table that cannot be read. */
-        enum status stored; /* The result of each attempt to store the table. */
-        enum status st;     /* The expected result of the revocation. */
+        bool discards;            /* The change asks to replace a table that cannot be read. */
+        enum status store_result; /* The result of each attempt to store the table. */
+        enum status st;           /* The expected result of the revocation. */
     } rows[] = {
-        {"the usual case", TABLE, .in_force = "b own"},
-        {"another revocation comes first", TABLE, "own", .rival = "200 0\n50 0 0 a 1 read\n"},
-        {"endless conflicts", TABLE, "a b own", .stored = ST_CONFLICT, .st = ST_BUSY},
-        {"a failed write", TABLE, "a b own", .stored = ST_NO_MEMORY, .st = ST_NO_MEMORY},
-        {"a restored table", TABLE, "own", .flaw = RESTORED, .st = ST_LAGGING},
-        {"a table that may exist", NULL, "own", .flaw = RESTORED, .st = ST_LAGGING},
-        {"an unreadable table", TABLE, "own", .flaw = OTHER_SECRET, .st = ST_LAGGING},
-        {"discarding that table", TABLE, "own", .flaw = OTHER_SECRET, .discards = true},
-        {"discarding a readable table", TABLE, "a b own", .discards = true, .st = ST_CONDITION},
-        {"only encrypting again", "100 0\n50 0 0 b 2 read\n", "b own", .flaw = PREVIOUS_SECRET},
+        {.name = "the usual case", .table = TABLE, .in_force = "b own"},
+        {.name = "another revocation comes first",
+         .table = TABLE,
+         .in_force = "own",
+         .rival = "200 0\n50 0 0 a 1 read\n"},
+        {.name = "endless conflicts",
+         .table = TABLE,
+         .in_force = "a b own",
+         .store_result = ST_CONFLICT,
+         .st = ST_BUSY},
+        {.name = "a failed write",
+         .table = TABLE,
+         .in_force = "a b own",
+         .store_result = ST_NO_MEMORY,
+         .st = ST_NO_MEMORY},
+        {.name = "a restored table",
+         .table = TABLE,
+         .in_force = "own",
+         .flaw = RESTORED,
+         .st = ST_LAGGING},
+        {.name = "a table that may exist",
+         .table = NO_TABLE,
+         .in_force = "own",
+         .flaw = RESTORED,
+         .st = ST_LAGGING},
+        {.name = "an unreadable table",
+         .table = TABLE,
+         .in_force = "own",
+         .flaw = OTHER_SECRET,
+         .st = ST_LAGGING},
+        {.name = "discarding that table",
+         .table = TABLE,
+         .in_force = "own",
+         .flaw = OTHER_SECRET,
+         .discards = true},
+        {.name = "discarding a readable table",
+         .table = TABLE,
+         .in_force = "a b own",
+         .discards = true,
+         .st = ST_CONDITION},
+        {.name = "only encrypting again",
+         .table = "100 0\n50 0 0 b 2 read\n",
+         .in_force = "b own",
+         .flaw = PREVIOUS_SECRET},
     };
 
     FOR_EACH (row, rows) {
         enum status st = ST_OK;
         struct accounts_change change = {.worker = &fake_worker,
-                                         .edit = remove_a,
+                                         .edit = revoke_account_a,
                                          .discards = row->discards,
-                                         .done = changed,
+                                         .done = record_result,
                                          .arg = &st};
-        start(row->table, row->flaw, OWN_FILE, SOURCE_SEPARATE);
+        restart_master(row->table, row->flaw, OWN_FILE, SOURCE_SEPARATE);
 
         ck_assert(!accounts_change(&change));
         loop_turns();
         if (row->rival)
             set_table(row->rival);
-        uint64_t before = settings.number;
+        uint64_t number_before = settings.number;
 
         /* After any retries, the callback has run once, and only a success has changed the
          * table. */
         for (int second = 0; second < 30; second++) {
-            complete_change(row->stored);
+            complete_change(row->store_result);
             time_passes(1000);
         }
         ck_trace("done ");
-        ck_assert_msg(st == row->st && settings.number == before + !st, "%s", row->name);
+        ck_row(st == row->st);
+        uint64_t tables_stored = settings.number - number_before;
+        ck_row(tables_stored == (row->st == ST_OK ? 1 : 0));
         assert_in_force(row->name, row->in_force);
     }
 }
@@ -425,13 +562,14 @@ START_TEST(a_repeated_revocation_fails_while_a_shard_refuses_the_reserve)
 {
     SCOPED_BUF table = BUF_INIT;
     buf_adds(&table, "100 0\n100 0 0 a\n");
-    for (int i = 0; i < ACCOUNTS_TABLE_MAX / 200; i++)
-        buf_addf(&table, "50 0 0 user%d %0200d read\n", i, i);
-    start(buf_text(&table), INTACT, OWN_FILE, SOURCE_SEPARATE);
+    const int secret_length = 200;
+    for (int i = 0; i < ACCOUNTS_TABLE_MAX / secret_length; i++)
+        buf_addf(&table, "50 0 0 user%d %0*d read\n", i, secret_length, i);
+    restart_master(buf_text(&table), INTACT, OWN_FILE, SOURCE_SEPARATE);
 
     enum status st = ST_OK;
     struct accounts_change change = {
-        .worker = &fake_worker, .edit = remove_a, .done = changed, .arg = &st};
+        .worker = &fake_worker, .edit = revoke_account_a, .done = record_result, .arg = &st};
     ck_assert(!accounts_change(&change));
     loop_turns();
     ck_trace("done ");
@@ -463,38 +601,58 @@ START_TEST(the_table_stays_within_the_limit_of_an_old_shard)
 {
     static const struct {
         const char *name;
-        size_t percent; /* The table's size, relative to ACCOUNTS_TABLE_MAX. */
+        size_t size_percent; /* The table's size, relative to ACCOUNTS_TABLE_MAX. */
         unsigned old_shard;
-        bool rotates;
+        enum status (*edit)(void *arg, struct account_table *table, struct buf *why);
         enum status st;
     } rows[] = {
-        {"a rotation that needs the reserve", 95, 2, true, ST_TOO_LARGE},
-        {"the same after the upgrade", 95, 0, true, ST_OK},
-        {"a rotation that fits", 10, 2, true, ST_OK},
-        {"a removal", 95, 2, false, ST_OK},
-        {"a removal from a table that is too large already", 110, 2, false, ST_OK},
+        {.name = "a rotation that needs the reserve",
+         .size_percent = 95,
+         .old_shard = 2,
+         .edit = rotate_all,
+         .st = ST_TOO_LARGE},
+        {.name = "the same after the upgrade",
+         .size_percent = 95,
+         .old_shard = 0,
+         .edit = rotate_all,
+         .st = ST_OK},
+        {.name = "a rotation that fits",
+         .size_percent = 10,
+         .old_shard = 2,
+         .edit = rotate_all,
+         .st = ST_OK},
+        {.name = "a removal",
+         .size_percent = 95,
+         .old_shard = 2,
+         .edit = revoke_account_a,
+         .st = ST_OK},
+        {.name = "a removal from a table that is too large already",
+         .size_percent = 110,
+         .old_shard = 2,
+         .edit = revoke_account_a,
+         .st = ST_OK},
     };
     FOR_EACH (row, rows) {
         SCOPED_BUF table = BUF_INIT;
         buf_adds(&table, "1800000000000 0\n50 0 0 a 1 read\n");
-        for (int i = 0; table.len < ACCOUNTS_TABLE_MAX * row->percent / 100; i++)
+        for (int i = 0; table.len < ACCOUNTS_TABLE_MAX * row->size_percent / 100; i++)
             buf_addf(&table, "1800000000000 0 0 user%d 1 read /%0300d\n", i, i);
-        start(buf_text(&table), INTACT, OWN_FILE, SOURCE_SEPARATE);
+        restart_master(buf_text(&table), INTACT, OWN_FILE, SOURCE_SEPARATE);
         old_shard = row->old_shard;
 
         enum status st = ST_OK;
-        uint64_t before = settings.number;
-        struct accounts_change change = {.worker = &fake_worker,
-                                         .edit = row->rotates ? rotate_all : remove_a,
-                                         .done = changed,
-                                         .arg = &st};
+        uint64_t number_before = settings.number;
+        struct accounts_change change = {
+            .worker = &fake_worker, .edit = row->edit, .done = record_result, .arg = &st};
         ck_assert(!accounts_change(&change));
         for (int turn = 0; turn < 3; turn++) {
             time_passes(1);
             complete_change(ST_OK);
         }
         ck_trace("done ");
-        ck_assert_msg(st == row->st && settings.number == before + !st, "%s", row->name);
+        ck_row(st == row->st);
+        uint64_t tables_stored = settings.number - number_before;
+        ck_row(tables_stored == (row->st == ST_OK ? 1 : 0));
     }
 }
 END_TEST
@@ -502,7 +660,7 @@ END_TEST
 /* Replacing the sign-in secret ends all OpenID Connect sessions. The table "0 0" is empty. A table
  * whose revision is its horizon plus one is provisional: it was restored from a mirror, and a newer
  * mirror may still replace it. */
-START_TEST(when_the_sign_in_secret_is_replaced)
+START_TEST(the_sign_in_secret_is_replaced_only_if_the_store_is_ready_and_uses_one)
 {
 #define OLD_SECRET WEB_SECRET_ENTRY " old download"
     static const struct {
@@ -511,31 +669,43 @@ START_TEST(when_the_sign_in_secret_is_replaced)
         bool has_no_issuer, stays_provisional;
         enum status st;
     } rows[] = {
-        {"a new store", .table = "0 0\n"},
-        {"before the first import", "0 0\n", SOURCE_IMPORT, .st = ST_CONDITION},
-        {"before the first mirror", "0 0\n", SOURCE_MIRROR, .st = ST_CONDITION},
-        {"after the first mirror", TABLE, .role = SOURCE_MIRROR},
-        {"a provisional table", "100 99\n", SOURCE_MIRROR, .stays_provisional = true},
-        {"no issuer", TABLE, .has_no_issuer = true, .st = ST_CONDITION},
-        {"no issuer any more", TABLE "50 0 0 " OLD_SECRET "\n", .has_no_issuer = true},
+        {.name = "a new store", .table = "0 0\n"},
+        {.name = "before the first import",
+         .table = "0 0\n",
+         .role = SOURCE_IMPORT,
+         .st = ST_CONDITION},
+        {.name = "before the first mirror",
+         .table = "0 0\n",
+         .role = SOURCE_MIRROR,
+         .st = ST_CONDITION},
+        {.name = "after the first mirror", .table = TABLE, .role = SOURCE_MIRROR},
+        {.name = "a provisional table",
+         .table = "100 99\n",
+         .role = SOURCE_MIRROR,
+         .stays_provisional = true},
+        {.name = "no issuer", .table = TABLE, .has_no_issuer = true, .st = ST_CONDITION},
+        {.name = "no issuer any more",
+         .table = TABLE "50 0 0 " OLD_SECRET "\n",
+         .has_no_issuer = true},
     };
 
     FOR_EACH (row, rows) {
         SCOPED_BUF text = BUF_INIT;
         struct account_table table = {0};
-        start(NULL, INTACT, NULL, row->role);
+        restart_master(NO_TABLE, INTACT, NO_FILE, row->role);
         fake_master.issuer =
             row->has_no_issuer ? NULL : (struct issuer *)&config; /* It is not used. */
         ck_assert(account_table_parse(&table, row->table));
 
         enum status st = sign_in_secret_replace(&(struct accounts_change){.worker = &fake_worker},
                                                 &table, &text);
-        ck_assert_msg(st == row->st && table.changed == !st, "%s", row->name);
+        ck_row(st == row->st);
+        ck_row(table.changed == (row->st == ST_OK));
 
         account_table_commit(&table, WALL_MS, &text);
-        ck_assert_msg(st || account_table_is_provisional(&table) == row->stays_provisional, "%s",
-                      row->name);
-        ck_assert_msg(!strstr(text.data, OLD_SECRET), "%s", row->name);
+        if (st == ST_OK)
+            ck_row(account_table_is_provisional(&table) == row->stays_provisional);
+        ck_row(!strstr(text.data, OLD_SECRET));
         account_table_free(&table);
     }
 }
@@ -552,7 +722,7 @@ int main(void)
         {a_revocation_succeeds_only_if_it_is_stored, 1},
         {a_repeated_revocation_fails_while_a_shard_refuses_the_reserve, 1},
         {the_table_stays_within_the_limit_of_an_old_shard, 1},
-        {when_the_sign_in_secret_is_replaced, 1},
+        {the_sign_in_secret_is_replaced_only_if_the_store_is_ready_and_uses_one, 1},
         {NULL, 0}};
-    return play_all("accounts", tests, be_quiet, stop);
+    return play_all("master_accounts", tests, be_quiet, stop);
 }

@@ -32,6 +32,9 @@ static uint64_t wall_ms;
 #define HOUR   INT64_C(3600000)
 #define DAY    (24 * HOUR)
 
+enum { VOLUME_COUNT = 5, REMOVED_VOLUME = 4 };
+
+/* The fake index. It notes "saved" or "synced" in the trace when the time is written to it. */
 static struct store {
     char saved[48];
     const char *keys[3];
@@ -98,7 +101,7 @@ bool shards_active(struct shards *shards UNUSED)
 
 const char *volumes_name(struct volumes *volumes UNUSED, size_t i)
 {
-    return i == 4 ? "removed" : "present";
+    return i == REMOVED_VOLUME ? "removed" : "present";
 }
 
 bool volumes_is_removed(struct volumes *volumes UNUSED, const char *location)
@@ -139,6 +142,7 @@ static void start_master(int64_t system_ms)
     ck_assert_int_eq(clock_load(&fake_master), ST_OK);
 }
 
+/* The store has one key, and the system clock and the trusted time are both at 0. */
 static void setup(void)
 {
     master_is_new();
@@ -147,84 +151,140 @@ static void setup(void)
     start_master(0);
 }
 
-/* The master stops at the time 0, while its system clock shows `stop`. It starts when that clock
- * shows `start`. The clock then jumps by `jump`, and one tick follows. `volumes` is the time on the
- * volume servers, or 0 if none has responded. */
+/* In each row, the master stops at the trusted time 0 and starts again. One tick follows. */
 START_TEST(a_wrong_clock_never_hastens_expiry)
 {
     enum { LATER_MS = 1234 }; /* Both times must keep advancing during this arbitrary pause. */
     static const struct row {
         const char *name;
-        int64_t stop, start, jump, volumes;
+        int64_t clock_at_stop, clock_at_start; /* The system clock shows these times. */
+        int64_t jump;        /* The system clock jumps by this much after the start. */
+        int64_t volume_time; /* The time on the volume servers, or 0 if none has responded. */
+
+        /* The other members are the expected results. */
         int64_t earliest, latest;
         enum clock_state state;
         bool refuses_retention;
     } rows[] = {
-        {"a correct clock", .state = CLOCK_AGREES},
-        {"a tiny step ahead", .jump = 3, .earliest = 3, .latest = 3},
-        {"a tiny step back", .jump = -3, .earliest = -3, .latest = -3},
-        {"an hour ahead is followed by 1%", .jump = HOUR, .earliest = 5, .latest = HOUR},
-        {"an hour back is followed by 1%", .jump = -HOUR, .earliest = -HOUR, .latest = -5},
-        {"a jump ahead", .jump = HOUR + 1, .latest = HOUR + 1, .state = CLOCK_AHEAD},
-        {"a jump back", .jump = -HOUR - 1, .earliest = -HOUR - 1, .state = CLOCK_BEHIND},
-        {"a jump to 1970", .jump = 1 - ORIGIN, .earliest = 1 - ORIGIN, .state = CLOCK_BEHIND},
+        {.name = "a correct clock", .state = CLOCK_AGREES},
+        {.name = "a tiny step ahead", .jump = 3, .earliest = 3, .latest = 3},
+        {.name = "a tiny step back", .jump = -3, .earliest = -3, .latest = -3},
+        {.name = "an hour ahead is followed by 1%", .jump = HOUR, .earliest = 5, .latest = HOUR},
+        {.name = "an hour back is followed by 1%", .jump = -HOUR, .earliest = -HOUR, .latest = -5},
+        {.name = "a jump ahead", .jump = HOUR + 1, .latest = HOUR + 1, .state = CLOCK_AHEAD},
+        {.name = "a jump back", .jump = -HOUR - 1, .earliest = -HOUR - 1, .state = CLOCK_BEHIND},
+        {.name = "a jump to 1970",
+         .jump = 1 - ORIGIN,
+         .earliest = 1 - ORIGIN,
+         .state = CLOCK_BEHIND},
 
         /* At a start, up to 31 days count as downtime. */
-        {"a month of downtime", .start = 31 * DAY - 1, .earliest = 31 * DAY - 1,
+        {.name = "a month of downtime",
+         .clock_at_start = 31 * DAY - 1,
+         .earliest = 31 * DAY - 1,
          .latest = 31 * DAY - 1},
-        {"longer downtime", .start = 31 * DAY + 1, .latest = 31 * DAY + 1, .state = CLOCK_AHEAD},
-        {"downtime counts once", .start = DAY, .jump = DAY, .earliest = DAY, .latest = 2 * DAY,
+        {.name = "longer downtime",
+         .clock_at_start = 31 * DAY + 1,
+         .latest = 31 * DAY + 1,
          .state = CLOCK_AHEAD},
-        {"a jump is no downtime after a restart", .stop = 10 * DAY, .start = 10 * DAY,
-         .latest = 10 * DAY, .state = CLOCK_AHEAD},
-        {"half of the jump remains", .stop = 10 * DAY, .start = 5 * DAY, .latest = 5 * DAY,
+        {.name = "downtime counts once",
+         .clock_at_start = DAY,
+         .jump = DAY,
+         .earliest = DAY,
+         .latest = 2 * DAY,
          .state = CLOCK_AHEAD},
-        {"the jump was corrected", .stop = 10 * DAY, .start = 4 * DAY, .earliest = 4 * DAY,
+        {.name = "a jump is no downtime after a restart",
+         .clock_at_stop = 10 * DAY,
+         .clock_at_start = 10 * DAY,
+         .latest = 10 * DAY,
+         .state = CLOCK_AHEAD},
+        {.name = "half of the jump remains",
+         .clock_at_stop = 10 * DAY,
+         .clock_at_start = 5 * DAY,
+         .latest = 5 * DAY,
+         .state = CLOCK_AHEAD},
+        {.name = "the jump was corrected",
+         .clock_at_stop = 10 * DAY,
+         .clock_at_start = 4 * DAY,
+         .earliest = 4 * DAY,
          .latest = 4 * DAY},
-        {"a jump of 40 days, half corrected", .stop = 40 * DAY, .start = 25 * DAY,
-         .latest = 25 * DAY, .state = CLOCK_AHEAD},
-        {"a large jump allows no more downtime", .stop = 100 * DAY, .start = 40 * DAY,
-         .latest = 40 * DAY, .state = CLOCK_AHEAD},
-        {"an hour ahead before the stop", .stop = HOUR, .start = DAY, .earliest = DAY,
+        {.name = "a jump of 40 days, half corrected",
+         .clock_at_stop = 40 * DAY,
+         .clock_at_start = 25 * DAY,
+         .latest = 25 * DAY,
+         .state = CLOCK_AHEAD},
+        {.name = "a large jump allows no more downtime",
+         .clock_at_stop = 100 * DAY,
+         .clock_at_start = 40 * DAY,
+         .latest = 40 * DAY,
+         .state = CLOCK_AHEAD},
+        {.name = "an hour ahead before the stop",
+         .clock_at_stop = HOUR,
+         .clock_at_start = DAY,
+         .earliest = DAY,
          .latest = DAY},
-        {"behind before the stop", .stop = -DAY, .start = DAY, .earliest = DAY, .latest = DAY},
+        {.name = "behind before the stop",
+         .clock_at_stop = -DAY,
+         .clock_at_start = DAY,
+         .earliest = DAY,
+         .latest = DAY},
 
         /* If the clock is behind at a start, the master adds 2000 ms to the saved time, because
          * objects may be dated that much later. In the second row, two ticks then subtract 10
          * ms. */
-        {"behind since the start", .start = -DAY, .earliest = -DAY, .latest = 2000,
-         .state = CLOCK_BEHIND, .refuses_retention = true},
-        {"slightly behind since the start", .start = -9000, .earliest = -9000, .latest = 1990},
-        {"set after the start", .start = -DAY, .jump = 2 * DAY, .earliest = DAY, .latest = DAY},
+        {.name = "behind since the start",
+         .clock_at_start = -DAY,
+         .earliest = -DAY,
+         .latest = 2000,
+         .state = CLOCK_BEHIND,
+         .refuses_retention = true},
+        {.name = "slightly behind since the start",
+         .clock_at_start = -9000,
+         .earliest = -9000,
+         .latest = 1990},
+        {.name = "set after the start",
+         .clock_at_start = -DAY,
+         .jump = 2 * DAY,
+         .earliest = DAY,
+         .latest = DAY},
 
         /* The volume servers can hold the trusted time back, but cannot advance it. */
-        {"the volumes are ahead", .volumes = DAY},
-        {"the volumes are an hour behind", .volumes = -HOUR},
-        {"the volumes are further behind", .volumes = -HOUR - 1, .earliest = -HOUR - 1,
+        {.name = "the volumes are ahead", .volume_time = DAY},
+        {.name = "the volumes are an hour behind", .volume_time = -HOUR},
+        {.name = "the volumes are further behind",
+         .volume_time = -HOUR - 1,
+         .earliest = -HOUR - 1,
          .state = CLOCK_AHEAD_OF_VOLUMES},
-        {"the volumes limit the trusted time", .jump = DAY, .volumes = -DAY, .earliest = -DAY,
-         .latest = DAY, .state = CLOCK_AHEAD},
+        {.name = "the volumes limit the trusted time",
+         .jump = DAY,
+         .volume_time = -DAY,
+         .earliest = -DAY,
+         .latest = DAY,
+         .state = CLOCK_AHEAD},
     };
 
     FOR_EACH (row, rows) {
         setup();
-        set_system_clock(row->stop);
+        set_system_clock(row->clock_at_stop);
         ck_assert_int_eq(clock_save(&fake_master, true), ST_OK);
         ck_trace("synced ");
 
-        start_master(row->start);
-        set_system_clock(row->start + row->jump);
+        start_master(row->clock_at_start);
+        set_system_clock(row->clock_at_start + row->jump);
         clock_tick(&fake_master);
-        clock_set_volumes(&fake_master, row->volumes ? (uint64_t)(ORIGIN + row->volumes) : 0);
+        clock_set_volumes(&fake_master,
+                          row->volume_time ? (uint64_t)(ORIGIN + row->volume_time) : 0);
         time_passes(LATER_MS);
 
-        ck_assert_msg(earliest() - LATER_MS == row->earliest && latest() - LATER_MS == row->latest,
-                      "%s: %" PRId64 " to %" PRId64, row->name, earliest() - LATER_MS,
-                      latest() - LATER_MS);
-        ck_assert_msg(clock_state(&fake_master) == row->state, "%s", row->name);
-        ck_assert_msg(clock_retention_start_ms(&fake_master) ==
-                          (row->refuses_retention ? 0 : clock_latest_ms(&fake_master)),
-                      "%s", row->name);
+        int64_t earliest_ms = earliest() - LATER_MS;
+        int64_t latest_ms = latest() - LATER_MS;
+        ck_assert_msg(earliest_ms == row->earliest, "%s: %" PRId64, row->name, earliest_ms);
+        ck_assert_msg(latest_ms == row->latest, "%s: %" PRId64, row->name, latest_ms);
+        ck_row(clock_state(&fake_master) == row->state);
+        if (row->refuses_retention)
+            ck_row(clock_retention_start_ms(&fake_master) == 0);
+        else
+            ck_row(clock_retention_start_ms(&fake_master) == clock_latest_ms(&fake_master));
     }
 }
 END_TEST
@@ -235,7 +295,8 @@ START_TEST(only_a_clock_that_is_set_can_be_confirmed)
 
     /* A clock before the year 2000 is unset. It cannot be confirmed, or start a retention. */
     start_master(year_2000 - 1);
-    ck_assert(!clock_confirm(&fake_master) && clock_state(&fake_master) == CLOCK_UNSET);
+    ck_assert(!clock_confirm(&fake_master));
+    ck_assert(clock_state(&fake_master) == CLOCK_UNSET);
     ck_assert_uint_eq(clock_retention_start_ms(&fake_master), 0);
     ck_assert_int_eq(earliest(), year_2000 - 1);
 
@@ -252,23 +313,25 @@ START_TEST(only_a_clock_that_is_set_can_be_confirmed)
 }
 END_TEST
 
-START_TEST(the_median_of_the_volumes_counts)
+START_TEST(the_median_time_of_the_volume_servers_limits_the_trusted_time)
 {
     static const struct row {
         const char *name;
         /* Each volume reports this hour of the first day. The system clock is a day ahead. */
-        int hours[5]; /* 0 is a volume that does not respond. The last volume has been removed. */
+        int hours[VOLUME_COUNT]; /* 0 is a volume that does not respond. The last volume has been
+                                    removed. */
         int median;
     } rows[] = {
-        {"one volume", {7}, 7},
-        {"a minority is wrong", {20, 1, 8}, 8},
-        {"a tie", {9, 3, 9, 3}, 3},
-        {"a removed volume", {5, 0, 0, 0, 1}, 5},
-        {"without a response, the previous row stays", {0}, 5},
+        {.name = "one volume", .hours = {7}, .median = 7},
+        {.name = "a minority is wrong", .hours = {20, 1, 8}, .median = 8},
+        {.name = "a tie", .hours = {9, 3, 9, 3}, .median = 3},
+        {.name = "a removed volume", .hours = {5, 0, 0, 0, 1}, .median = 5},
+        {.name = "without a response, the previous row stays", .hours = {0}, .median = 5},
     };
 
-    struct check checks[5] = {0}, *list[5];
-    struct health_check health = {.worker = &fake_worker, .checks = list, .count = 5};
+    struct check checks[VOLUME_COUNT] = {0};
+    struct check *list[VOLUME_COUNT];
+    struct health_check health = {.worker = &fake_worker, .checks = list, .count = VOLUME_COUNT};
     start_master(DAY);
 
     FOR_EACH (row, rows) {
@@ -283,12 +346,13 @@ START_TEST(the_median_of_the_volumes_counts)
         }
 
         check_report_dates(&health);
-        ck_assert_msg(earliest() == row->median * HOUR, "%s", row->name);
+        ck_row(earliest() == row->median * HOUR);
     }
 }
 END_TEST
 
-static void job_runs(uint64_t ms)
+/* Advances the clock, and then runs the work that the clock job has given to the thread pool. */
+static void run_clock_job_after(uint64_t ms)
 {
     time_passes(ms);
     if (fake_pool.job)
@@ -302,25 +366,31 @@ START_TEST(only_an_empty_store_follows_a_jump)
         struct store store;
         bool has_cluster, follows;
     } rows[] = {
-        {"no key", .follows = true},
-        {"only accounts", {.keys = {KEY_SETTINGS ACCOUNTS_BUCKET}}, .follows = true},
-        {"accounts and a key", .store.keys = {KEY_SETTINGS ACCOUNTS_BUCKET, "/k"}},
-        {"one key", .store.keys = {"/a"}},
-        {"an unreadable index", .store.read_error = ST_IO},
-        {"a shard", .store.has_shards = true},
-        {"a member of a cluster", .has_cluster = true},
+        {.name = "no key", .follows = true},
+        {.name = "only accounts",
+         .store = {.keys = {KEY_SETTINGS ACCOUNTS_BUCKET}},
+         .follows = true},
+        {.name = "accounts and a key", .store.keys = {KEY_SETTINGS ACCOUNTS_BUCKET, "/k"}},
+        {.name = "one key", .store.keys = {"/a"}},
+        {.name = "an unreadable index", .store.read_error = ST_IO},
+        {.name = "a shard", .store.has_shards = true},
+        {.name = "a member of a cluster", .has_cluster = true},
     };
 
+    static const int64_t jumps[] = {-DAY, DAY};
+
     FOR_EACH (row, rows)
-        for (int64_t jump = -DAY; jump <= DAY; jump += 2 * DAY) {
+        FOR_EACH (jump, jumps) {
             setup();
             store = row->store;
             fake_master.cluster = row->has_cluster ? (struct cluster *)&store : NULL;
             struct clock_job *job = clock_job_new(&fake_worker);
 
-            set_system_clock(jump);
-            job_runs(0);
-            ck_assert_msg((earliest() == latest()) == row->follows, "%s", row->name);
+            set_system_clock(*jump);
+            run_clock_job_after(0);
+
+            bool trusted_time_has_followed = earliest() == latest();
+            ck_row(trusted_time_has_followed == row->follows);
             timed_job_free(job);
         }
 }
@@ -331,30 +401,31 @@ START_TEST(the_time_is_saved_after_a_change_and_hourly)
     struct clock_job *job = clock_job_new(&fake_worker);
 
     /* The first run saves the time. */
-    job_runs(0);
+    run_clock_job_after(0);
     ck_trace("saved ");
 
     /* A small step of the clock is followed, and is not saved until an hour has passed. */
     wall_ms += 1000;
-    job_runs(HOUR - 10000);
+    run_clock_job_after(HOUR - 10000);
     ck_assert_int_eq(earliest(), latest());
     ck_trace("");
-    job_runs(20000);
+    run_clock_job_after(20000);
     ck_trace("saved ");
 
     /* A jump is saved at once. */
     set_system_clock(DAY);
-    job_runs(10000);
+    run_clock_job_after(10000);
     ck_trace("saved ");
 
     /* If the index is full after a change, the time is saved once there is space again. */
     store.sequence++;
     store.is_full = true;
-    job_runs(10000);
+    run_clock_job_after(10000);
     ck_trace("");
+
     store.is_full = false;
-    job_runs(10000);
-    job_runs(10000);
+    run_clock_job_after(10000);
+    run_clock_job_after(10000);
     ck_trace("saved "); /* The two runs have saved it only once. */
 
     timed_job_free(job);
@@ -363,11 +434,12 @@ END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{a_wrong_clock_never_hastens_expiry, 1},
-                                   {only_a_clock_that_is_set_can_be_confirmed, 1},
-                                   {the_median_of_the_volumes_counts, 1},
-                                   {only_an_empty_store_follows_a_jump, 1},
-                                   {the_time_is_saved_after_a_change_and_hourly, 1},
-                                   {NULL, 0}};
+    const struct played tests[] = {
+        {a_wrong_clock_never_hastens_expiry, 1},
+        {only_a_clock_that_is_set_can_be_confirmed, 1},
+        {the_median_time_of_the_volume_servers_limits_the_trusted_time, 1},
+        {only_an_empty_store_follows_a_jump, 1},
+        {the_time_is_saved_after_a_change_and_hourly, 1},
+        {NULL, 0}};
     return play_all("master_clock", tests, setup, NULL);
 }

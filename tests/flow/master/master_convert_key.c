@@ -20,6 +20,7 @@
 #include "tests/flow/fakes/fake_master.h"
 #include "tests/flow/fakes/fake_no_history.h"
 #include "tests/flow/fakes/fake_volumes.h"
+#include "tests/unit/rows.h"
 
 #define MD5 "00000000000000000000000000000001"
 #define OLD_CODE                                                                                   \
@@ -28,7 +29,7 @@
 
 /* An event is the end of a commit or of a request. The requests are a decode per replica, a write
  * per new fragment, the proof, and a seal per fragment. The first three tests run once for each
- * event, and interfere after `_i` events. */
+ * event, and interfere while that event is pending. */
 enum { OLD_FILES = 3, REPLICAS = 3, NEW_FILES = 4, COMMITS = 4 };
 enum { CALLS = REPLICAS + NEW_FILES + 1 + NEW_FILES, EVENTS = CALLS + COMMITS };
 
@@ -36,23 +37,26 @@ struct fragment_call {
     struct fragment_call_spec spec; /* `done` is set while the call is in progress. */
 };
 
+/* What the conversion has done so far, and what the fakes report to it. */
 static struct {
     struct fragment_call calls[CALLS];
-    unsigned started, ended, succeeded[FRAGMENT_DECODE + 1];
-    unsigned files; /* The number of files that may exist. */
-    bool is_contended, has_finished;
-    uint64_t losses;
+    unsigned started, ended;                 /* These count the requests. */
+    unsigned succeeded[FRAGMENT_DECODE + 1]; /* The successful requests, by task. */
+    unsigned files;                          /* The number of files that may exist. */
+    bool is_contended;                       /* An edit waits for the key's lock. */
+    uint64_t losses; /* A test raises this to report that a volume was lost. */
+    bool has_finished;
     enum conversion_outcome outcome;
-} world;
+} progress;
 
 bool keylock_is_contended(struct keylock *locks UNUSED, const struct key *key UNUSED)
 {
-    return world.is_contended;
+    return progress.is_contended;
 }
 
 uint64_t volumes_loss_count(struct volumes *volumes UNUSED)
 {
-    return world.losses;
+    return progress.losses;
 }
 
 bool code_fit_is_nearly_full(struct volumes *volumes UNUSED, const char *location UNUSED)
@@ -102,15 +106,19 @@ enum status fragment_call_start(const struct fragment_call_spec *spec, struct fr
 {
     if (memory_is_short())
         return ST_NO_MEMORY;
-    ck_assert_uint_lt(world.started, CALLS);
-    ck_assert(spec->task != FRAGMENT_SEAL || world.succeeded[FRAGMENT_PROVE]);
+    ck_assert_uint_lt(progress.started, CALLS);
+    if (spec->task == FRAGMENT_SEAL)
+        ck_assert_uint_gt(progress.succeeded[FRAGMENT_PROVE], 0);
     ck_assert(spec->unlinked == (strstr(fake_index.value, "unlinked") != NULL));
     char sources[RECORD_REPLICAS_MAX + 1] = "";
     for (size_t i = 0; i < spec->source_count; i++)
         sources[i] = spec->sources[i].location[1];
     note("%s:%s>%c", tasks[spec->task], sources, spec->location[1]);
-    world.files += spec->task != FRAGMENT_PROVE && spec->task != FRAGMENT_SEAL;
-    *call = &world.calls[world.started++];
+
+    bool writes_a_file = spec->task != FRAGMENT_PROVE && spec->task != FRAGMENT_SEAL;
+    if (writes_a_file)
+        progress.files++;
+    *call = &progress.calls[progress.started++];
     (*call)->spec = *spec;
     return ST_OK;
 }
@@ -121,7 +129,7 @@ void fragment_call_cancel(struct fragment_call *call)
         return;
     ck_assert(call->spec.done);
     call->spec.done = NULL;
-    world.ended++;
+    progress.ended++;
 }
 
 static void setup(void)
@@ -135,146 +143,177 @@ static void setup(void)
         fake_volumes[i].features = FEATURE_FRAGMENTS;
     index_holds(OLD_CODE, "");
     fake_index.meta = &meta;
-    memset(&world, 0, sizeof world);
-    world.files = OLD_FILES;
+    memset(&progress, 0, sizeof progress);
+    progress.files = OLD_FILES;
 }
 
 static void teardown(void)
 {
-    ck_assert(!fake_lock.held && !fake_timers && !fake_index.pending);
-    ck_assert_uint_eq(world.ended, world.started);
+    ck_assert(!fake_lock.held);
+    ck_assert(!fake_timers);
+    ck_assert(!fake_index.pending);
+    ck_assert_uint_eq(progress.ended, progress.started);
 }
 
 static void finished(void *arg UNUSED, const struct conversion_result *result)
 {
-    ck_assert(!world.has_finished && !fake_lock.held);
-    world.has_finished = true;
-    world.outcome = result->outcome;
+    ck_assert(!progress.has_finished);
+    ck_assert(!fake_lock.held);
+    progress.has_finished = true;
+    progress.outcome = result->outcome;
 }
 
-static bool start(void)
+static bool start_conversion(void)
 {
     return convert_key_start(&fake_worker, "test", &fake_key, finished, NULL);
 }
 
+enum event_result { SUCCEEDS, FAILS };
+
 /* Ends the pending commit, or otherwise the oldest request. */
-static void next_event(bool fails)
+static void end_next_event(enum event_result event_result)
 {
+    bool fails = event_result == FAILS;
     if (fake_index.pending) {
         fake_index.fail_at = fails ? fake_index.commits + 1 : 0;
         fake_index.fail_with = ST_IO;
         index_commits();
         return;
     }
-    ck_assert_uint_lt(world.ended, world.started);
-    const struct fragment_call_spec spec = world.calls[world.ended].spec;
+    ck_assert_uint_lt(progress.ended, progress.started);
+    const struct fragment_call_spec spec = progress.calls[progress.ended].spec;
     const struct fragment_result result = {
         .outcome = fails ? FRAGMENT_FAILED : FRAGMENT_DONE, .md5 = MD5, .why = ""};
-    world.calls[world.ended++].spec.done = NULL;
-    world.succeeded[spec.task] += !fails;
+    progress.calls[progress.ended++].spec.done = NULL;
+    if (!fails)
+        progress.succeeded[spec.task]++;
     spec.done(spec.arg, &result);
 }
 
 static void start_and_advance(int events)
 {
-    ck_assert(start());
-    while (events-- > 0)
-        next_event(false);
+    ck_assert(start_conversion());
+    for (int i = 0; i < events; i++)
+        end_next_event(SUCCEEDS);
 }
 
-/* The index must know of every file, and list only a form that is complete. */
-static void finish_and_check(void)
+/* Lets all remaining events succeed, and checks that the index is consistent with the files. */
+static void finish_and_check_the_index(void)
 {
+    while (!progress.has_finished)
+        end_next_event(SUCCEEDS);
+    memory.left = 0; /* No further allocation fails. */
+
+    /* The index must know of every file that may exist. */
     struct record rec;
-    while (!world.has_finished)
-        next_event(false);
-    memory.left = 0;
-    ck_assert_int_eq(read_index(&rec, true), ST_OK);
-    ck_assert_uint_ge(rec.location_count + rec.garbage.count, world.files);
-    if (rec.location_count == NEW_FILES)
-        ck_assert_uint_eq(world.succeeded[FRAGMENT_SEAL], NEW_FILES);
+    const bool with_work_entry = true;
+    ck_assert_int_eq(read_index(&rec, with_work_entry), ST_OK);
+    ck_assert_uint_ge(rec.location_count + rec.garbage.count, progress.files);
+
+    /* The record must list a complete set of new fragments, old fragments or replicas. */
+    bool has_new_code = rec.location_count == NEW_FILES;
+    if (has_new_code)
+        ck_assert_uint_eq(progress.succeeded[FRAGMENT_SEAL], NEW_FILES);
     else if (record_has_fragments(&rec))
         ck_assert_str_eq(fake_index.value, OLD_CODE);
     else
-        ck_assert_uint_eq(world.succeeded[FRAGMENT_DECODE], REPLICAS);
-    ck_assert((world.outcome == CONVERSION_DONE) == (rec.location_count == NEW_FILES));
+        ck_assert_uint_eq(progress.succeeded[FRAGMENT_DECODE], REPLICAS);
+    ck_assert((progress.outcome == CONVERSION_DONE) == has_new_code);
     record_free(&rec);
 }
 
-START_TEST(any_step_may_fail)
+START_TEST(a_failure_at_any_step_leaves_a_complete_object)
 {
-    start_and_advance(_i);
-    next_event(true);
-    finish_and_check();
-    ck_assert_int_eq(world.outcome, CONVERSION_FAILED);
+    const int events_before = _i;
+    start_and_advance(events_before);
+
+    end_next_event(FAILS);
+    finish_and_check_the_index();
+    ck_assert_int_eq(progress.outcome, CONVERSION_FAILED);
 }
 END_TEST
 
 START_TEST(an_edit_waits_only_for_a_commit_in_progress)
 {
-    start_and_advance(_i);
-    world.is_contended = true; /* An edit wants the key's lock. */
+    const int events_before = _i;
+    start_and_advance(events_before);
+
+    progress.is_contended = true; /* An edit wants the key's lock. */
     if (fake_index.pending)
         index_commits();
     time_passes(100);
-    ck_assert(world.has_finished);
-    finish_and_check();
+    ck_assert(progress.has_finished);
+    finish_and_check_the_index();
 }
 END_TEST
 
 START_TEST(after_the_loss_of_a_volume_new_files_are_suspect)
 {
-    start_and_advance(_i);
+    const int events_before = _i;
+    start_and_advance(events_before);
 
     /* Only the second and the fourth commit change the object's files. If neither is in progress,
      * the conversion stops, and the record stays as long as it was. */
-    bool may_change = fake_index.pending && fake_index.commits % 2;
-    size_t before = strlen(fake_index.value);
-    world.losses++;
-    finish_and_check();
-    ck_assert(may_change ? strstr(fake_index.work, "suspect") != NULL
-                         : strlen(fake_index.value) == before);
+    bool is_switching_files = fake_index.pending && fake_index.commits % 2 == 1;
+    size_t record_length = strlen(fake_index.value);
+
+    progress.losses++;
+    finish_and_check_the_index();
+
+    if (is_switching_files)
+        ck_assert_ptr_nonnull(strstr(fake_index.work, "suspect"));
+    else
+        ck_assert_uint_eq(strlen(fake_index.value), record_length);
 }
 END_TEST
 
 START_TEST(a_replaced_disk_is_left_to_repairs)
 {
-    fake_volumes[_i].replaced = true;
-    ck_assert(start());
-    finish_and_check();
-    ck_assert_int_eq(world.outcome, CONVERSION_REFUSED);
-    ck_assert_uint_eq(world.succeeded[FRAGMENT_CUT], 0);
+    const int volume = _i; /* The test runs once for each volume. */
+    fake_volumes[volume].replaced = true;
+
+    ck_assert(start_conversion());
+    finish_and_check_the_index();
+    ck_assert_int_eq(progress.outcome, CONVERSION_REFUSED);
+    ck_assert_uint_eq(progress.succeeded[FRAGMENT_CUT], 0);
 }
 END_TEST
 
-/* memory_sweep() calls this with k = 1, 2 and so on, and the k-th allocation fails. */
-static void play_without_memory(unsigned k)
+/* memory_sweep() calls this once for each allocation, so that each allocation fails in turn. */
+static void run_with_a_failing_allocation(unsigned failing_allocation)
 {
     setup();
-    memory_arm(k);
-    if (start())
-        finish_and_check();
-    ck_assert(memory.failed || world.outcome == CONVERSION_DONE);
+    memory_arm(failing_allocation);
+    if (start_conversion())
+        finish_and_check_the_index();
+    ck_assert(memory.failed || progress.outcome == CONVERSION_DONE);
     teardown();
 }
 
 START_TEST(memory_may_run_out_anywhere)
 {
-    memory_sweep(play_without_memory);
+    memory_sweep(run_with_a_failing_allocation);
 }
 END_TEST
 
-START_TEST(unreadable_metadata_does_not_pass_for_a_small_object)
-{
-    const struct record rec = {
-        .state = KEY_LIVE, .md5 = MD5, .locations = (char *[]){NULL}, .location_count = 1};
+/* The index has this object's size only in its metadata. */
+static const struct record one_replica = {
+    .state = KEY_LIVE, .md5 = MD5, .locations = (char *[]){NULL}, .location_count = 1};
 
-    /* If reading the metadata fails, the object stays a candidate. Without any metadata, it does
-     * not. */
-    memory_arm(1);
-    ck_assert(conversion_wants(&fake_master, &fake_key, &rec));
+START_TEST(an_object_stays_a_candidate_if_its_metadata_cannot_be_read)
+{
+    memory_arm(1); /* The next allocation fails, and so does the reading of the metadata. */
+
+    ck_assert(conversion_wants(&fake_master, &fake_key, &one_replica));
+    ck_assert(memory.failed);
+}
+END_TEST
+
+START_TEST(an_object_without_metadata_is_no_candidate)
+{
     fake_index.meta = NULL;
-    ck_assert(!conversion_wants(&fake_master, &fake_key, &rec));
+
+    ck_assert(!conversion_wants(&fake_master, &fake_key, &one_replica));
 }
 END_TEST
 
@@ -284,10 +323,10 @@ START_TEST(replicas_become_garbage_only_after_the_proof_and_the_seals)
     const struct meta *meta = fake_index.meta;
     /* The object has two replicas, and the first is corrupt. */
     index_holds("L1 live 7 larder " MD5 " v1:1,v2:1", "W1;corrupt 1;");
-    fake_index.meta = meta;
-    world.files = 2;
-    ck_assert(start());
-    finish_and_check();
+    fake_index.meta = meta; /* index_holds() has reset it. */
+    progress.files = 2;
+    ck_assert(start_conversion());
+    finish_and_check_the_index();
     ck_trace("lock commit cut:2>1 cut:2>2 cut:2>3 encode:123>4 prove:234>4 "
              "seal:>1 seal:>2 seal:>3 seal:>4 commit unlock ");
 
@@ -301,32 +340,34 @@ START_TEST(nothing_is_converted_without_a_current_record_and_a_complete_form)
 {
     static const struct {
         const char *name;
-        struct fake_volume last; /* The fourth volume, without which 3+1 does not fit. */
+        struct fake_volume fourth_volume; /* The code 3+1 does not fit without it. */
         bool is_outdated;
         enum conversion_outcome outcome;
-    } rows[] = {{"an outdated record",
-                 {VOLUME_UP, .features = FEATURE_FRAGMENTS},
-                 true,
-                 CONVERSION_YIELDED},
-                {"an unclaimed disk",
-                 {VOLUME_READ_ONLY, .features = FEATURE_FRAGMENTS},
-                 false,
-                 CONVERSION_WAITS},
-                {"a disk that leaves",
-                 {VOLUME_UP, .features = FEATURE_FRAGMENTS, .discounted = true},
-                 false,
-                 CONVERSION_WAITS},
-                {"an old volume server", {VOLUME_UP, .features = 0}, false, CONVERSION_WAITS}};
+    } rows[] = {
+        {.name = "an outdated record",
+         .fourth_volume = {.state = VOLUME_UP, .features = FEATURE_FRAGMENTS},
+         .is_outdated = true,
+         .outcome = CONVERSION_YIELDED},
+        {.name = "an unclaimed disk",
+         .fourth_volume = {.state = VOLUME_READ_ONLY, .features = FEATURE_FRAGMENTS},
+         .outcome = CONVERSION_WAITS},
+        {.name = "a disk that leaves",
+         .fourth_volume = {.state = VOLUME_UP, .features = FEATURE_FRAGMENTS, .discounted = true},
+         .outcome = CONVERSION_WAITS},
+        {.name = "an old volume server",
+         .fourth_volume = {.state = VOLUME_UP, .features = 0},
+         .outcome = CONVERSION_WAITS}};
 
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+    FOR_EACH (row, rows) {
         setup();
         (void)snprintf(fake_index.value, sizeof fake_index.value, "L1 live 7 larder " MD5 " v1:1");
-        fake_index.has_hidden_write = rows[i].is_outdated;
-        fake_volumes[NEW_FILES - 1] = rows[i].last;
+        fake_index.has_hidden_write = row->is_outdated;
+        fake_volumes[NEW_FILES - 1] = row->fourth_volume;
 
-        ck_assert(start());
-        ck_assert_msg(world.has_finished && world.outcome == rows[i].outcome, "%s: %s",
-                      rows[i].name, trace);
+        ck_assert(start_conversion());
+
+        ck_row(progress.has_finished);
+        ck_assert_msg(progress.outcome == row->outcome, "%s: %s", row->name, trace);
     }
 }
 END_TEST
@@ -335,9 +376,12 @@ END_TEST
  * request. The conversion ends after the first half. */
 START_TEST(the_replicas_of_an_unlinked_object_are_marked_unlinked)
 {
-    (void)snprintf(fake_index.value, sizeof fake_index.value, "L2 unlinked %s",
-                   strchr(OLD_CODE, '7'));
-    start_and_advance(1 + REPLICAS + 1);
+    const char *after_the_state = &OLD_CODE[strlen("L2 live ")];
+    (void)snprintf(fake_index.value, sizeof fake_index.value, "L2 unlinked %s", after_the_state);
+
+    const int events_of_first_half = COMMITS / 2 + REPLICAS;
+    start_and_advance(events_of_first_half);
+
     ck_trace("lock commit decode:123>1 decode:123>2 decode:123>3 commit unlock ");
 }
 END_TEST
@@ -345,12 +389,13 @@ END_TEST
 int main(void)
 {
     const struct played tests[] = {
-        {any_step_may_fail, EVENTS},
+        {a_failure_at_any_step_leaves_a_complete_object, EVENTS},
         {an_edit_waits_only_for_a_commit_in_progress, EVENTS},
         {after_the_loss_of_a_volume_new_files_are_suspect, EVENTS},
         {a_replaced_disk_is_left_to_repairs, NEW_FILES},
         {memory_may_run_out_anywhere, 1},
-        {unreadable_metadata_does_not_pass_for_a_small_object, 1},
+        {an_object_stays_a_candidate_if_its_metadata_cannot_be_read, 1},
+        {an_object_without_metadata_is_no_candidate, 1},
         {replicas_become_garbage_only_after_the_proof_and_the_seals, 1},
         {nothing_is_converted_without_a_current_record_and_a_complete_form, 1},
         {the_replicas_of_an_unlinked_object_are_marked_unlinked, 1},

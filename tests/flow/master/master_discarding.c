@@ -36,21 +36,31 @@
 #include "tests/flow/fakes/fake_master.h"
 #include "tests/flow/fakes/fake_purge.h"
 #include "tests/flow/fakes/fake_volumes.h"
+#include "tests/unit/rows.h"
 
 #define MD5         "00000000000000000000000000000001"
 #define LIVE(files) "L1 live 7 larder " MD5 " " files
+/* This object has two data fragments and one parity fragment, so K = 2 of them must remain. */
 #define CODED                                                                                      \
     "L2 live 7 larder " MD5 " 1of2+1@v1:1,2of2+1@v2:1,3of2+1@v3:1 2+1:100:" MD5 ":" MD5 ":" MD5    \
     ":" MD5
 
 /* The store at the start of a case. */
 struct scene {
-    const char *record, *work, *version, *version_work;
-    /* The state of the volume v2, unless it is up. The flags in the next line also apply to v2. */
+    const char *record, *work; /* The key's record, or "" if it has none, and its work entry. */
+    const char *version, *version_work; /* The same for a noncurrent version of the key. */
+
+    /* These describe the volume v2, which is up by default. All other volumes are up. */
     enum volume_state state;
-    bool is_webdav, is_removed, is_unchecked, is_unsettled, is_replaced;
-    bool has_quarantine; /* Every disk has some file in quarantine. */
-    bool is_locked, is_version_locked, is_outdated, is_restored, keys_move;
+    bool is_webdav, is_removed, is_replaced;
+    bool is_unchecked; /* It has not responded since the master started. */
+    bool is_unsettled; /* It has only just returned. */
+
+    bool has_quarantine;               /* Every disk has some file in quarantine. */
+    bool is_locked, is_version_locked; /* Another request holds this lock. */
+    bool is_outdated;                  /* The index may lack a write to the key. */
+    bool is_restored;                  /* The index was restored, so no maintenance may run. */
+    bool keys_move;                    /* Keys are moving between shards. */
 };
 
 static struct scene scene;
@@ -175,134 +185,221 @@ static void set_scene(const struct scene *given)
     fake_lock.version_taken = scene.is_version_locked;
 }
 
-static void expect_result(const char *name, enum status st)
+static void expect_response_and_free_client(const char *name, enum status st)
 {
-    ck_assert_msg(client.status == (st ? status_http(st) : 204) && !fake_lock.held &&
-                      !fake_lock.version_held,
-                  "%s: %s", name, trace);
+    int expected_status = st == ST_OK ? 204 : status_http(st);
+    ck_assert_msg(client.status == expected_status, "%s: %s", name, trace);
+    ck_assert_msg(!fake_lock.held, "%s: the key is still locked", name);
+    ck_assert_msg(!fake_lock.version_held, "%s: the version is still locked", name);
     client_free();
 }
 
 /* --- Superseded files and stray tombstones --- */
 
 /* These are queries with which `larder verify --repair` reports a file on v2. A generation is also
- * a time, so OLDER has a lower generation, and was not written after the current version. */
-#define EXTRA(generation, written) "key=/k&extra=v2:1&generation=" #generation "&written=" #written
-#define OLDER                      EXTRA(6, 7)
-#define TOMBSTONE                  "key=/k&tombstone=v2:1"
-#define CURRENT                    .record = LIVE("v1:1,v3:1")
+ * a time, so OLDER_FILE has a lower generation, and was not written after the current version. */
+#define OLDER_FILE   "key=/k&extra=v2:1&generation=6&written=7"
+#define TOMBSTONE    "key=/k&tombstone=v2:1"
+#define ON_V1_AND_V3 LIVE("v1:1,v3:1")
 
 static const struct finding {
     const char *name, *query;
     struct scene scene;
     /* The responses to the HEADs for the current files, and to the DELETE. Each word is a status
      * with an optional "=MD5", or "-" for a timeout. If NULL, the request must not be sent. */
-    const char *heads, *deletion;
+    const char *head_responses, *delete_response;
     enum status result;
 } findings[] = {
-    {"a replica is confirmed", OLDER, {CURRENT}, "- 200", "204", ST_OK},
-    {"a fragment on a full disk",
-     OLDER "&label=1of2%2B1",
-     {CURRENT, .state = VOLUME_FULL},
-     "200 404",
-     "204",
-     ST_OK},
-    {"the key is unlinked", OLDER, {.record = "L1 unlinked 7 larder - v1:1"}, "200", "404", ST_OK},
-    {"the DELETE fails", OLDER, {CURRENT}, "200 200", "409", ST_PEER},
-    {"the DELETE times out", OLDER, {CURRENT}, "200 200", "-", ST_PEER_TIMEOUT},
-    {"no replica is confirmed", OLDER, {CURRENT}, "- 404", .result = ST_CONFLICT},
-    {"the intact replica differs",
-     OLDER,
-     {CURRENT, .work = "W1;corrupt 1;"},
-     "200=00000000000000000000000000000002",
+    {.name = "a replica is confirmed",
+     .query = OLDER_FILE,
+     .scene = {.record = ON_V1_AND_V3},
+     .head_responses = "- 200",
+     .delete_response = "204",
+     .result = ST_OK},
+    {.name = "a fragment on a full disk",
+     .query = OLDER_FILE "&label=1of2%2B1",
+     .scene = {.record = ON_V1_AND_V3, .state = VOLUME_FULL},
+     .head_responses = "200 404",
+     .delete_response = "204",
+     .result = ST_OK},
+    {.name = "the key is unlinked",
+     .query = OLDER_FILE,
+     .scene = {.record = "L1 unlinked 7 larder - v1:1"},
+     .head_responses = "200",
+     .delete_response = "404",
+     .result = ST_OK},
+    {.name = "the DELETE fails",
+     .query = OLDER_FILE,
+     .scene = {.record = ON_V1_AND_V3},
+     .head_responses = "200 200",
+     .delete_response = "409",
+     .result = ST_PEER},
+    {.name = "the DELETE times out",
+     .query = OLDER_FILE,
+     .scene = {.record = ON_V1_AND_V3},
+     .head_responses = "200 200",
+     .delete_response = "-",
+     .result = ST_PEER_TIMEOUT},
+    {.name = "no replica is confirmed",
+     .query = OLDER_FILE,
+     .scene = {.record = ON_V1_AND_V3},
+     .head_responses = "- 404",
      .result = ST_CONFLICT},
-    {"the intact replica matches",
-     OLDER,
-     {CURRENT, .work = "W1;corrupt 1;"},
-     "200=" MD5,
-     "204",
-     ST_OK},
-    {"one fragment is confirmed", OLDER, {.record = CODED}, "sealed - -", .result = ST_CONFLICT},
-    {"K fragments are confirmed", OLDER, {.record = CODED}, "sealed sealed -", "204", ST_OK},
-    {"the current generation", EXTRA(7, 7), {CURRENT}, .result = ST_CONFLICT},
-    {"a later generation", EXTRA(8, 7), {CURRENT}, .result = ST_CONFLICT},
-    {"written later", EXTRA(6, 8), {CURRENT}, .result = ST_CONFLICT},
-    {"written at an unknown time", EXTRA(6, 0), {CURRENT}, .result = ST_CONFLICT},
-    {"a deleted key", OLDER, {"", .work = "W1;tombstone 7;"}, .result = ST_CONFLICT},
-    {"a version replaces nothing",
-     OLDER,
-     {.record = "L1 live 7 version - v1:1"},
+    {.name = "the intact replica differs",
+     .query = OLDER_FILE,
+     .scene = {.record = ON_V1_AND_V3, .work = "W1;corrupt 1;"},
+     .head_responses = "200=00000000000000000000000000000002",
      .result = ST_CONFLICT},
-    {"it is a noncurrent version",
-     OLDER,
-     {CURRENT, .version = "L1 live 6 larder - v2:1"},
+    {.name = "the intact replica matches",
+     .query = OLDER_FILE,
+     .scene = {.record = ON_V1_AND_V3, .work = "W1;corrupt 1;"},
+     .head_responses = "200=" MD5,
+     .delete_response = "204",
+     .result = ST_OK},
+    {.name = "one fragment is confirmed",
+     .query = OLDER_FILE,
+     .scene = {.record = CODED},
+     .head_responses = "sealed - -",
      .result = ST_CONFLICT},
-    {"it is garbage already",
-     OLDER,
-     {CURRENT, .work = "W1;garbage 6 larder v2:1;"},
+    {.name = "K fragments are confirmed",
+     .query = OLDER_FILE,
+     .scene = {.record = CODED},
+     .head_responses = "sealed sealed -",
+     .delete_response = "204",
+     .result = ST_OK},
+    {.name = "the current generation",
+     .query = "key=/k&extra=v2:1&generation=7&written=7",
+     .scene = {.record = ON_V1_AND_V3},
      .result = ST_CONFLICT},
-    {"a file on WebDAV", OLDER, {CURRENT, .is_webdav = true}, .result = ST_CONFLICT},
-    {"a file on an unclaimed disk",
-     OLDER,
-     {CURRENT, .state = VOLUME_READ_ONLY},
+    {.name = "a later generation",
+     .query = "key=/k&extra=v2:1&generation=8&written=7",
+     .scene = {.record = ON_V1_AND_V3},
      .result = ST_CONFLICT},
-    {"keys move between shards", OLDER, {CURRENT, .keys_move = true}, .result = ST_CONFLICT},
-    {"a file of a locked key", OLDER, {CURRENT, .is_locked = true}, .result = ST_BUSY},
-    {"a file and an outdated record",
-     OLDER,
-     {CURRENT, .is_outdated = true},
-     .result = ST_NOT_LEADER},
-    {"a restored index", OLDER, {CURRENT, .is_restored = true}, .result = ST_READ_ONLY},
-    {"an invalid label", OLDER "&label=x", {CURRENT}, .result = ST_BAD_REQUEST},
-    {"a file outside the store", "key=/k&extra=other:1", {CURRENT}, .result = ST_BAD_REQUEST},
-
-    {"a stray tombstone", TOMBSTONE, {CURRENT, .state = VOLUME_FULL}, NULL, "204", ST_OK},
-    {"a tombstone that is gone", TOMBSTONE, {CURRENT}, NULL, "404", ST_OK},
-    {"a tombstone that stays", TOMBSTONE, {CURRENT}, NULL, "500", ST_PEER},
-    {"the key needs it", TOMBSTONE, {"", .work = "W1;tombstone 7;"}, .result = ST_CONFLICT},
-    {"the null version needs it",
-     TOMBSTONE,
-     {CURRENT, .version_work = "W1\ntombstone 5\n"},
+    {.name = "written later",
+     .query = "key=/k&extra=v2:1&generation=6&written=8",
+     .scene = {.record = ON_V1_AND_V3},
      .result = ST_CONFLICT},
-    {"the key is locked", TOMBSTONE, {CURRENT, .is_locked = true}, .result = ST_BUSY},
-    {"the null version is locked",
-     TOMBSTONE,
-     {CURRENT, .is_version_locked = true},
+    {.name = "written at an unknown time",
+     .query = "key=/k&extra=v2:1&generation=6&written=0",
+     .scene = {.record = ON_V1_AND_V3},
+     .result = ST_CONFLICT},
+    {.name = "a deleted key",
+     .query = OLDER_FILE,
+     .scene = {.record = "", .work = "W1;tombstone 7;"},
+     .result = ST_CONFLICT},
+    {.name = "a version replaces nothing",
+     .query = OLDER_FILE,
+     .scene = {.record = "L1 live 7 version - v1:1"},
+     .result = ST_CONFLICT},
+    {.name = "it is a noncurrent version",
+     .query = OLDER_FILE,
+     .scene = {.record = ON_V1_AND_V3, .version = "L1 live 6 larder - v2:1"},
+     .result = ST_CONFLICT},
+    {.name = "it is garbage already",
+     .query = OLDER_FILE,
+     .scene = {.record = ON_V1_AND_V3, .work = "W1;garbage 6 larder v2:1;"},
+     .result = ST_CONFLICT},
+    {.name = "a file on WebDAV",
+     .query = OLDER_FILE,
+     .scene = {.record = ON_V1_AND_V3, .is_webdav = true},
+     .result = ST_CONFLICT},
+    {.name = "a file on an unclaimed disk",
+     .query = OLDER_FILE,
+     .scene = {.record = ON_V1_AND_V3, .state = VOLUME_READ_ONLY},
+     .result = ST_CONFLICT},
+    {.name = "keys move between shards",
+     .query = OLDER_FILE,
+     .scene = {.record = ON_V1_AND_V3, .keys_move = true},
+     .result = ST_CONFLICT},
+    {.name = "a file of a locked key",
+     .query = OLDER_FILE,
+     .scene = {.record = ON_V1_AND_V3, .is_locked = true},
      .result = ST_BUSY},
-    {"a tombstone and an outdated record",
-     TOMBSTONE,
-     {CURRENT, .is_outdated = true},
+    {.name = "a file and an outdated record",
+     .query = OLDER_FILE,
+     .scene = {.record = ON_V1_AND_V3, .is_outdated = true},
      .result = ST_NOT_LEADER},
-    {"WebDAV would delete the object",
-     TOMBSTONE,
-     {CURRENT, .is_webdav = true},
+    {.name = "a restored index",
+     .query = OLDER_FILE,
+     .scene = {.record = ON_V1_AND_V3, .is_restored = true},
+     .result = ST_READ_ONLY},
+    {.name = "an invalid label",
+     .query = OLDER_FILE "&label=x",
+     .scene = {.record = ON_V1_AND_V3},
+     .result = ST_BAD_REQUEST},
+    {.name = "a file outside the store",
+     .query = "key=/k&extra=other:1",
+     .scene = {.record = ON_V1_AND_V3},
+     .result = ST_BAD_REQUEST},
+
+    {.name = "a stray tombstone",
+     .query = TOMBSTONE,
+     .scene = {.record = ON_V1_AND_V3, .state = VOLUME_FULL},
+     .delete_response = "204",
+     .result = ST_OK},
+    {.name = "a tombstone that is gone",
+     .query = TOMBSTONE,
+     .scene = {.record = ON_V1_AND_V3},
+     .delete_response = "404",
+     .result = ST_OK},
+    {.name = "a tombstone that stays",
+     .query = TOMBSTONE,
+     .scene = {.record = ON_V1_AND_V3},
+     .delete_response = "500",
+     .result = ST_PEER},
+    {.name = "the key needs it",
+     .query = TOMBSTONE,
+     .scene = {.record = "", .work = "W1;tombstone 7;"},
+     .result = ST_CONFLICT},
+    {.name = "the null version needs it",
+     .query = TOMBSTONE,
+     .scene = {.record = ON_V1_AND_V3, .version_work = "W1\ntombstone 5\n"},
+     .result = ST_CONFLICT},
+    {.name = "the key is locked",
+     .query = TOMBSTONE,
+     .scene = {.record = ON_V1_AND_V3, .is_locked = true},
+     .result = ST_BUSY},
+    {.name = "the null version is locked",
+     .query = TOMBSTONE,
+     .scene = {.record = ON_V1_AND_V3, .is_version_locked = true},
+     .result = ST_BUSY},
+    {.name = "a tombstone and an outdated record",
+     .query = TOMBSTONE,
+     .scene = {.record = ON_V1_AND_V3, .is_outdated = true},
+     .result = ST_NOT_LEADER},
+    {.name = "WebDAV would delete the object",
+     .query = TOMBSTONE,
+     .scene = {.record = ON_V1_AND_V3, .is_webdav = true},
      .result = ST_UNAVAILABLE},
-    {"the volume may be WebDAV",
-     TOMBSTONE,
-     {CURRENT, .is_unchecked = true},
+    {.name = "the volume may be WebDAV",
+     .query = TOMBSTONE,
+     .scene = {.record = ON_V1_AND_V3, .is_unchecked = true},
      .result = ST_UNAVAILABLE},
-    {"a tombstone on an unclaimed disk",
-     TOMBSTONE,
-     {CURRENT, .state = VOLUME_READ_ONLY},
+    {.name = "a tombstone on an unclaimed disk",
+     .query = TOMBSTONE,
+     .scene = {.record = ON_V1_AND_V3, .state = VOLUME_READ_ONLY},
      .result = ST_UNAVAILABLE},
-    {"a tombstone outside the store",
-     "key=/k&tombstone=other:1",
-     {CURRENT},
+    {.name = "a tombstone outside the store",
+     .query = "key=/k&tombstone=other:1",
+     .scene = {.record = ON_V1_AND_V3},
      .result = ST_BAD_REQUEST},
 };
 
 /* Works like volumes_answer(), but "sealed" confirms one of the first fragments of CODED. */
-static void respond_to_heads(const char *heads)
+static void respond_to_heads(const char *head_responses)
 {
-    unsigned sealed = count_words(heads, "sealed");
+    unsigned sealed = count_words(head_responses, "sealed");
     if (!sealed) {
-        volumes_answer(heads);
+        volumes_answer(head_responses);
         return;
     }
     const char *manifest = strrchr(CODED, ' ') + 1;
     struct fanout_response responses[3];
     for (unsigned i = 0; i < 3; i++) {
-        responses[i] = (struct fanout_response){i < sealed ? ST_OK : ST_PEER_TIMEOUT, 200, 50, MD5,
+        responses[i] = (struct fanout_response){.st = i < sealed ? ST_OK : ST_PEER_TIMEOUT,
+                                                .http = 200,
+                                                .length = 50,
+                                                .md5 = MD5,
                                                 .is_sealed_fragment = true};
         ck_assert(manifest_parse(manifest, strlen(manifest), &responses[i].manifest));
     }
@@ -310,91 +407,133 @@ static void respond_to_heads(const char *heads)
     questions.answered(questions.arg, responses, 3);
 }
 
-START_TEST(a_reported_file_goes_only_if_nothing_needs_it)
+START_TEST(a_reported_file_is_deleted_only_if_nothing_needs_it)
 {
-    for (size_t i = 0; i < sizeof findings / sizeof *findings; i++) {
-        const struct finding *finding = &findings[i];
-        set_scene(&finding->scene);
-        client.query = finding->query;
+    FOR_EACH (row, findings) {
+        set_scene(&row->scene);
+        client.query = row->query;
         findings_start(&fake_worker, client_asks());
 
-        if (finding->heads) {
-            ck_assert_msg(strstr(trace, "HEAD("), "%s: %s", finding->name, trace);
-            respond_to_heads(finding->heads);
+        if (row->head_responses) {
+            ck_assert_msg(strstr(trace, "HEAD("), "%s: %s", row->name, trace);
+            respond_to_heads(row->head_responses);
         }
-        if (finding->deletion) {
+        if (row->delete_response) {
+            bool is_tombstone = strstr(row->query, "tombstone=") != NULL;
             const char *request =
-                finding->heads ? "DELETE(v2:1@6)" : "DELETE(v2:1@0[Larder-Tombstone: drop])";
-            ck_assert_msg(strstr(trace, request) && fake_lock.held, "%s: %s", finding->name, trace);
-            ck_assert(label_is_fragment(questions.label) ==
-                      (strstr(finding->query, "label") != NULL));
-            volumes_answer(finding->deletion);
+                is_tombstone ? "DELETE(v2:1@0[Larder-Tombstone: drop])" : "DELETE(v2:1@6)";
+            ck_assert_msg(strstr(trace, request), "%s: %s", row->name, trace);
+            ck_row(fake_lock.held);
+            bool reports_a_fragment = strstr(row->query, "label") != NULL;
+            ck_row(label_is_fragment(questions.label) == reports_a_fragment);
+            volumes_answer(row->delete_response);
         }
 
-        expect_result(finding->name, finding->result);
+        expect_response_and_free_client(row->name, row->result);
     }
 }
 END_TEST
 
 /* --- Lost objects --- */
 
-#define MISSING(more) LIVE("v1:1"), .work = "W1;missing 1;" more
-#define SURPLUS       "garbage 7 larder v2:1;"
+/* In a work entry, the record's first file is missing, or v2 has a surplus file. */
+#define FIRST_IS_MISSING "W1;missing 1;"
+#define SURPLUS_ON_V2    "garbage 7 larder v2:1;"
 
 static const struct loss {
     const char *name;
     struct scene scene;
-    enum status repair; /* The result of the repair that the request attempts first. */
+    enum status repair_status; /* The result of the repair that the request attempts first. */
     enum status result;
 } losses[] = {
-    {"the only replica is missing", {MISSING("")}, ST_NOT_FOUND, ST_OK},
-    {"it is corrupt", {LIVE("v1:1"), .work = "W1;corrupt 1;"}, ST_CORRUPT, ST_OK},
-    {"it was given up",
-     {LIVE("v2:1"), .state = VOLUME_LOST, .is_removed = true},
-     ST_NOT_FOUND,
-     ST_OK},
-    {"its volume may return",
-     {LIVE("v2:1"), "W1;missing 1;", .state = VOLUME_LOST},
-     ST_NOT_FOUND,
-     ST_CONFLICT},
-    {"its disk is read-only",
-     {LIVE("v2:1"), "W1;missing 1;", .state = VOLUME_READ_ONLY},
-     ST_NOT_FOUND,
-     ST_OK},
-    {"it is readable", {CURRENT}, ST_OK, ST_CONFLICT},
-    {"another replica timed out", {CURRENT, .work = "W1;missing 1;"}, ST_NOT_FOUND, ST_CONFLICT},
-    {"a salvage lacks a target", {MISSING("")}, ST_UNAVAILABLE, ST_CONFLICT},
-    {"K fragments remain", {CODED, .work = "W1;missing 1;"}, ST_NOT_FOUND, ST_CONFLICT},
-    {"fewer fragments remain", {CODED, .work = "W1;missing 3;"}, ST_NOT_FOUND, ST_OK},
-    {"a surplus file was checked", {MISSING(SURPLUS)}, ST_NOT_FOUND, ST_OK},
-    {"a surplus file is offline",
-     {MISSING(SURPLUS), .state = VOLUME_DOWN},
-     ST_NOT_FOUND,
-     ST_CONFLICT},
-    {"a surplus file is unclaimed",
-     {MISSING(SURPLUS), .state = VOLUME_READ_ONLY},
-     ST_NOT_FOUND,
-     ST_CONFLICT},
-    {"a surplus file has just returned",
-     {MISSING(SURPLUS), .is_unsettled = true},
-     ST_NOT_FOUND,
-     ST_CONFLICT},
-    {"a surplus file is not due", {MISSING("due 1700000001;" SURPLUS)}, ST_NOT_FOUND, ST_CONFLICT},
-    {"an older version is offline",
-     {MISSING("garbage 6 larder v2:1;"), .state = VOLUME_DOWN},
-     ST_NOT_FOUND,
-     ST_OK},
-    {"the record may be outdated", {MISSING(""), .is_outdated = true}, ST_NOT_FOUND, ST_NOT_LEADER},
-    {"the key does not exist", {.record = ""}, ST_NOT_FOUND, ST_NOT_FOUND},
+    {.name = "the only replica is missing",
+     .scene = {.record = LIVE("v1:1"), .work = FIRST_IS_MISSING},
+     .repair_status = ST_NOT_FOUND,
+     .result = ST_OK},
+    {.name = "it is corrupt",
+     .scene = {.record = LIVE("v1:1"), .work = "W1;corrupt 1;"},
+     .repair_status = ST_CORRUPT,
+     .result = ST_OK},
+    {.name = "it was given up",
+     .scene = {.record = LIVE("v2:1"), .state = VOLUME_LOST, .is_removed = true},
+     .repair_status = ST_NOT_FOUND,
+     .result = ST_OK},
+    {.name = "its volume may return",
+     .scene = {.record = LIVE("v2:1"), .work = "W1;missing 1;", .state = VOLUME_LOST},
+     .repair_status = ST_NOT_FOUND,
+     .result = ST_CONFLICT},
+    {.name = "its disk is read-only",
+     .scene = {.record = LIVE("v2:1"), .work = "W1;missing 1;", .state = VOLUME_READ_ONLY},
+     .repair_status = ST_NOT_FOUND,
+     .result = ST_OK},
+    {.name = "it is readable",
+     .scene = {.record = ON_V1_AND_V3},
+     .repair_status = ST_OK,
+     .result = ST_CONFLICT},
+    {.name = "another replica timed out",
+     .scene = {.record = ON_V1_AND_V3, .work = "W1;missing 1;"},
+     .repair_status = ST_NOT_FOUND,
+     .result = ST_CONFLICT},
+    {.name = "a salvage lacks a target",
+     .scene = {.record = LIVE("v1:1"), .work = FIRST_IS_MISSING},
+     .repair_status = ST_UNAVAILABLE,
+     .result = ST_CONFLICT},
+    {.name = "K fragments remain",
+     .scene = {.record = CODED, .work = "W1;missing 1;"},
+     .repair_status = ST_NOT_FOUND,
+     .result = ST_CONFLICT},
+    {.name = "fewer fragments remain",
+     .scene = {.record = CODED, .work = "W1;missing 3;"},
+     .repair_status = ST_NOT_FOUND,
+     .result = ST_OK},
+    {.name = "a surplus file was checked",
+     .scene = {.record = LIVE("v1:1"), .work = FIRST_IS_MISSING SURPLUS_ON_V2},
+     .repair_status = ST_NOT_FOUND,
+     .result = ST_OK},
+    {.name = "a surplus file is offline",
+     .scene = {.record = LIVE("v1:1"),
+               .work = FIRST_IS_MISSING SURPLUS_ON_V2,
+               .state = VOLUME_DOWN},
+     .repair_status = ST_NOT_FOUND,
+     .result = ST_CONFLICT},
+    {.name = "a surplus file is unclaimed",
+     .scene = {.record = LIVE("v1:1"),
+               .work = FIRST_IS_MISSING SURPLUS_ON_V2,
+               .state = VOLUME_READ_ONLY},
+     .repair_status = ST_NOT_FOUND,
+     .result = ST_CONFLICT},
+    {.name = "a surplus file has just returned",
+     .scene = {.record = LIVE("v1:1"),
+               .work = FIRST_IS_MISSING SURPLUS_ON_V2,
+               .is_unsettled = true},
+     .repair_status = ST_NOT_FOUND,
+     .result = ST_CONFLICT},
+    {.name = "a surplus file is not due",
+     .scene = {.record = LIVE("v1:1"), .work = FIRST_IS_MISSING "due 1700000001;" SURPLUS_ON_V2},
+     .repair_status = ST_NOT_FOUND,
+     .result = ST_CONFLICT},
+    {.name = "an older version is offline",
+     .scene = {.record = LIVE("v1:1"),
+               .work = FIRST_IS_MISSING "garbage 6 larder v2:1;",
+               .state = VOLUME_DOWN},
+     .repair_status = ST_NOT_FOUND,
+     .result = ST_OK},
+    {.name = "the record may be outdated",
+     .scene = {.record = LIVE("v1:1"), .work = FIRST_IS_MISSING, .is_outdated = true},
+     .repair_status = ST_NOT_FOUND,
+     .result = ST_NOT_LEADER},
+    {.name = "the key does not exist",
+     .scene = {.record = ""},
+     .repair_status = ST_NOT_FOUND,
+     .result = ST_NOT_FOUND},
 };
 
 START_TEST(a_loss_is_acknowledged_only_if_no_file_can_help)
 {
-    for (size_t i = 0; i < sizeof losses / sizeof *losses; i++) {
-        const struct loss *loss = &losses[i];
-        SCOPED_RECORD rec = {0};
-        set_scene(&loss->scene);
-        repair_result = loss->repair;
+    FOR_EACH (row, losses) {
+
+        set_scene(&row->scene);
+        repair_result = row->repair_status;
         client.query = "key=/k";
         losses_acknowledge(&fake_worker, client_asks());
 
@@ -407,17 +546,19 @@ START_TEST(a_loss_is_acknowledged_only_if_no_file_can_help)
         }
 
         /* The record shows the acknowledgement only if the request has succeeded. */
-        expect_result(loss->name, loss->result);
-        ck_assert(!read_index(&rec, true));
-        ck_assert_msg(record_is_acknowledged_loss(&rec) == !loss->result, "%s: %s", loss->name,
-                      fake_index.work);
+        expect_response_and_free_client(row->name, row->result);
+        SCOPED_RECORD rec = {0};
+        const bool with_work_entry = true;
+        ck_assert_int_eq(read_index(&rec, with_work_entry), ST_OK);
+        ck_assert_msg(record_is_acknowledged_loss(&rec) == (row->result == ST_OK), "%s: %s",
+                      row->name, fake_index.work);
     }
 }
 END_TEST
 
 /* --- Volumes that are given up --- */
 
-#define PAIR .record = LIVE("v1:1,v2:1")
+#define ON_V1_AND_V2 LIVE("v1:1,v2:1")
 
 /* Whether the `leaving` volumes have files that the object cannot do without, and whether those
  * files can be read. */
@@ -429,65 +570,131 @@ static const struct departure {
     enum last last;
     uint64_t size;
 } departures[] = {
-    {"another replica stays", "v1:1", {PAIR}, .last = NOT_LAST},
-    {"both leave", "v2:1,v1:1", {PAIR}, .last = READABLE},
-    {"both leave, and one is down", "v1:1,v2:1", {PAIR, .state = VOLUME_DOWN}, .last = READABLE},
-    {"a disk of the volume", "v1:1", {.record = LIVE("v1:1/sv01")}, .last = READABLE},
-    {"another disk", "v1:1/sv02", {.record = LIVE("v1:1/sv01")}, .last = NOT_LAST},
-    {"a longer port", "v1:1", {.record = LIVE("v1:10")}, .last = NOT_LAST},
-    {"the only replica is down", "v2:1", {LIVE("v2:1"), .state = VOLUME_DOWN}, .last = UNREADABLE},
-    {"the only replica is read-only",
-     "v2:1",
-     {LIVE("v2:1"), .state = VOLUME_READ_ONLY},
+    {.name = "another replica stays",
+     .leaving = "v1:1",
+     .scene = {.record = ON_V1_AND_V2},
+     .last = NOT_LAST},
+    {.name = "both leave",
+     .leaving = "v2:1,v1:1",
+     .scene = {.record = ON_V1_AND_V2},
      .last = READABLE},
-    {"the other is down", "v1:1", {PAIR, .state = VOLUME_DOWN}, .last = READABLE},
-    {"the other is draining", "v1:1", {PAIR, .state = VOLUME_DRAINING}, .last = READABLE},
-    {"a dead one leaves during a drain",
-     "v6:1",
-     {LIVE("v6:1,v2:1"), .state = VOLUME_DRAINING},
-     .last = NOT_LAST},
-    {"the other has not responded yet", "v1:1", {PAIR, .is_unchecked = true}, .last = READABLE},
-    {"the other's disk was replaced", "v1:1", {PAIR, .is_replaced = true}, .last = READABLE},
-    {"the other is missing", "v1:1", {PAIR, "W1;missing 2;"}, .last = READABLE},
-    {"the other is corrupt", "v1:1", {PAIR, "W1;corrupt 2;"}, .last = READABLE},
-    {"the other may be missing", "v1:1", {PAIR, "W1;suspect;"}, .last = READABLE},
-    {"one of two others may be missing",
-     "v1:1",
-     {LIVE("v1:1,v2:1,v3:1"), .work = "W1;suspect;"},
-     .last = NOT_LAST},
-    {"both are missing", "v1:1", {PAIR, "W1;missing 3;"}, .last = NOT_LAST},
-    {"both may be in quarantine",
-     "v1:1",
-     {PAIR, "W1;missing 3;", .has_quarantine = true},
+    {.name = "both leave, and one is down",
+     .leaving = "v1:1,v2:1",
+     .scene = {.record = ON_V1_AND_V2, .state = VOLUME_DOWN},
      .last = READABLE},
-    {"both are corrupt", "v1:1", {PAIR, "W1;corrupt 3;"}, .last = READABLE},
-    {"the other corrupt one was removed",
-     "v1:1",
-     {PAIR, "W1;corrupt 3;", .is_removed = true},
+    {.name = "a disk of the volume",
+     .leaving = "v1:1",
+     .scene = {.record = LIVE("v1:1/sv01")},
+     .last = READABLE},
+    {.name = "another disk",
+     .leaving = "v1:1/sv02",
+     .scene = {.record = LIVE("v1:1/sv01")},
      .last = NOT_LAST},
-    {"the loss is acknowledged", "v1:1", {PAIR, "W1;suspect;since 0;corrupt 3;"}, .last = NOT_LAST},
-    {"an intact one will return",
-     "v1:1",
-     {PAIR, "W1;corrupt 1;", .state = VOLUME_DOWN},
+    {.name = "a longer port",
+     .leaving = "v1:1",
+     .scene = {.record = LIVE("v1:10")},
      .last = NOT_LAST},
-    /* The last number is the object's size. Only a file above CHECKSUMS_ABOVE has block checksums,
+    {.name = "the only replica is down",
+     .leaving = "v2:1",
+     .scene = {.record = LIVE("v2:1"), .state = VOLUME_DOWN},
+     .last = UNREADABLE},
+    {.name = "the only replica is read-only",
+     .leaving = "v2:1",
+     .scene = {.record = LIVE("v2:1"), .state = VOLUME_READ_ONLY},
+     .last = READABLE},
+    {.name = "the other is down",
+     .leaving = "v1:1",
+     .scene = {.record = ON_V1_AND_V2, .state = VOLUME_DOWN},
+     .last = READABLE},
+    {.name = "the other is draining",
+     .leaving = "v1:1",
+     .scene = {.record = ON_V1_AND_V2, .state = VOLUME_DRAINING},
+     .last = READABLE},
+    {.name = "a dead one leaves during a drain",
+     .leaving = "v6:1",
+     .scene = {.record = LIVE("v6:1,v2:1"), .state = VOLUME_DRAINING},
+     .last = NOT_LAST},
+    {.name = "the other has not responded yet",
+     .leaving = "v1:1",
+     .scene = {.record = ON_V1_AND_V2, .is_unchecked = true},
+     .last = READABLE},
+    {.name = "the other's disk was replaced",
+     .leaving = "v1:1",
+     .scene = {.record = ON_V1_AND_V2, .is_replaced = true},
+     .last = READABLE},
+    {.name = "the other is missing",
+     .leaving = "v1:1",
+     .scene = {.record = ON_V1_AND_V2, .work = "W1;missing 2;"},
+     .last = READABLE},
+    {.name = "the other is corrupt",
+     .leaving = "v1:1",
+     .scene = {.record = ON_V1_AND_V2, .work = "W1;corrupt 2;"},
+     .last = READABLE},
+    {.name = "the other may be missing",
+     .leaving = "v1:1",
+     .scene = {.record = ON_V1_AND_V2, .work = "W1;suspect;"},
+     .last = READABLE},
+    {.name = "one of two others may be missing",
+     .leaving = "v1:1",
+     .scene = {.record = LIVE("v1:1,v2:1,v3:1"), .work = "W1;suspect;"},
+     .last = NOT_LAST},
+    {.name = "both are missing",
+     .leaving = "v1:1",
+     .scene = {.record = ON_V1_AND_V2, .work = "W1;missing 3;"},
+     .last = NOT_LAST},
+    {.name = "both may be in quarantine",
+     .leaving = "v1:1",
+     .scene = {.record = ON_V1_AND_V2, .work = "W1;missing 3;", .has_quarantine = true},
+     .last = READABLE},
+    {.name = "both are corrupt",
+     .leaving = "v1:1",
+     .scene = {.record = ON_V1_AND_V2, .work = "W1;corrupt 3;"},
+     .last = READABLE},
+    {.name = "the other corrupt one was removed",
+     .leaving = "v1:1",
+     .scene = {.record = ON_V1_AND_V2, .work = "W1;corrupt 3;", .is_removed = true},
+     .last = NOT_LAST},
+    {.name = "the loss is acknowledged",
+     .leaving = "v1:1",
+     .scene = {.record = ON_V1_AND_V2, .work = "W1;suspect;since 0;corrupt 3;"},
+     .last = NOT_LAST},
+    {.name = "an intact one will return",
+     .leaving = "v1:1",
+     .scene = {.record = ON_V1_AND_V2, .work = "W1;corrupt 1;", .state = VOLUME_DOWN},
+     .last = NOT_LAST},
+    /* Only a file above CHECKSUMS_ABOVE has block checksums,
      * with which its intact blocks can be salvaged. */
-    {"corrupt, without block checksums",
-     "v1:1",
-     {LIVE("v1:1"), .work = "W1;corrupt 1;"},
-     NOT_LAST,
-     CHECKSUMS_ABOVE},
-    {"corrupt, with block checksums",
-     "v1:1",
-     {LIVE("v1:1"), .work = "W1;corrupt 1;"},
-     READABLE,
-     CHECKSUMS_ABOVE + 1},
-    {"a surplus file is the last", "v2:1", {MISSING(SURPLUS)}, .last = READABLE},
-    {"that file stays", "v3:1", {MISSING(SURPLUS)}, .last = NOT_LAST},
-    {"an older version", "v2:1", {MISSING("garbage 6 larder v2:1;")}, .last = NOT_LAST},
-    {"a failed upload", "v2:1", {"", .work = "W1;garbage 0 larder v2:1;"}, .last = NOT_LAST},
-    {"K fragments stay", "v1:1", {.record = CODED}, .last = NOT_LAST},
-    {"fewer fragments stay", "v1:1", {CODED, .state = VOLUME_DOWN}, .last = READABLE},
+    {.name = "corrupt, without block checksums",
+     .leaving = "v1:1",
+     .scene = {.record = LIVE("v1:1"), .work = "W1;corrupt 1;"},
+     .last = NOT_LAST,
+     .size = CHECKSUMS_ABOVE},
+    {.name = "corrupt, with block checksums",
+     .leaving = "v1:1",
+     .scene = {.record = LIVE("v1:1"), .work = "W1;corrupt 1;"},
+     .last = READABLE,
+     .size = CHECKSUMS_ABOVE + 1},
+    {.name = "a surplus file is the last",
+     .leaving = "v2:1",
+     .scene = {.record = LIVE("v1:1"), .work = FIRST_IS_MISSING SURPLUS_ON_V2},
+     .last = READABLE},
+    {.name = "that file stays",
+     .leaving = "v3:1",
+     .scene = {.record = LIVE("v1:1"), .work = FIRST_IS_MISSING SURPLUS_ON_V2},
+     .last = NOT_LAST},
+    {.name = "an older version",
+     .leaving = "v2:1",
+     .scene = {.record = LIVE("v1:1"), .work = FIRST_IS_MISSING "garbage 6 larder v2:1;"},
+     .last = NOT_LAST},
+    {.name = "a failed upload",
+     .leaving = "v2:1",
+     .scene = {.record = "", .work = "W1;garbage 0 larder v2:1;"},
+     .last = NOT_LAST},
+    {.name = "K fragments stay", .leaving = "v1:1", .scene = {.record = CODED}, .last = NOT_LAST},
+    {.name = "fewer fragments stay",
+     .leaving = "v1:1",
+     .scene = {.record = CODED, .state = VOLUME_DOWN},
+     .last = READABLE},
 };
 
 static void count_entry(struct last_replicas *last, const char *name, const char *value)
@@ -499,29 +706,27 @@ static void count_entry(struct last_replicas *last, const char *name, const char
 START_TEST(a_key_that_needs_a_leaving_volume_is_counted_once)
 {
     static struct meta meta;
-    for (size_t i = 0; i < sizeof departures / sizeof *departures; i++) {
-        const struct departure *departure = &departures[i];
+    FOR_EACH (row, departures) {
         struct last_replicas last = {0};
-        (void)snprintf(last.leaving, sizeof last.leaving, "%s", departure->leaving);
-        set_scene(&departure->scene);
-        volume_at("v6:1")->state = VOLUME_DOWN;
-        meta.stored_size = departure->size;
+        (void)snprintf(last.leaving, sizeof last.leaving, "%s", row->leaving);
+        set_scene(&row->scene);
+        volume_at("v6:1")->state = VOLUME_DOWN; /* One row lets this dead volume leave. */
+        meta.stored_size = row->size;
         fake_index.meta = &meta;
 
         /* The key counts once, although the scan finds both of its entries. */
         count_entry(&last, INDEX_WORK "/k", fake_index.work);
         count_entry(&last, "/k", fake_index.value);
-        ck_assert_msg(last.readable == (departure->last == READABLE) &&
-                          last.unreadable == (departure->last == UNREADABLE),
-                      "%s: %d readable and %d unreadable", departure->name, (int)last.readable,
-                      (int)last.unreadable);
+
+        ck_row(last.readable == (row->last == READABLE ? 1 : 0));
+        ck_row(last.unreadable == (row->last == UNREADABLE ? 1 : 0));
     }
 }
 END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{a_reported_file_goes_only_if_nothing_needs_it, 1},
+    const struct played tests[] = {{a_reported_file_is_deleted_only_if_nothing_needs_it, 1},
                                    {a_loss_is_acknowledged_only_if_no_file_can_help, 1},
                                    {a_key_that_needs_a_leaving_volume_is_counted_once, 1},
                                    {NULL, 0}};

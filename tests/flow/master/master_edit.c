@@ -3,8 +3,8 @@
  * hold.
  *
  * The request is an edit that changes nothing, and only notes "begin" when it may run. ck_trace()
- * compares the calls that the fakes have noted since the previous comparison. A test that main()
- * runs several times gets the number of the run as `_i`.
+ * compares the calls that the fakes have noted since the previous comparison. Each test begins with
+ * the key "/k", which has two replicas and is not locked.
  */
 #include "master/objects/edit.h"
 
@@ -23,6 +23,9 @@
 
 /* The key's record, with an MD5 and replicas on the volumes v1 and v2. */
 #define VALUE "HASH00000000000000000000000000000001v1:1,v2:1"
+
+/* How long a write waits for each obstacle, and how soon it notices that the obstacle is gone. */
+enum { JANITOR_WAIT_MS = 20000, CLAIM_WAIT_MS = 10000, RETRY_MS = 5 };
 
 static enum status check(void *arg UNUSED)
 {
@@ -44,7 +47,9 @@ static void setup(void)
     index_holds(VALUE, "");
     memset(&fake_lock, 0, sizeof fake_lock);
     memset(&questions, 0, sizeof questions);
-    client.match = client.none_match = client.unmodified = NULL;
+    client.match = NULL;
+    client.none_match = NULL;
+    client.unmodified = NULL;
     client.path = "/k";
 }
 
@@ -64,6 +69,18 @@ static void write_arrives(void)
     memset(&key, 'x', sizeof key);
 }
 
+/* The janitor is a background job, which locks a key while it works on the key's files. */
+static void set_janitor_has_lock(bool has_lock)
+{
+    fake_lock.quiet = has_lock;
+}
+
+/* A new leader must claim the disks before it can write to them. */
+static void set_disks_are_being_claimed(bool are_being_claimed)
+{
+    fake_settling = are_being_claimed;
+}
+
 START_TEST(a_write_without_obstacles_runs_at_once)
 {
     write_arrives();
@@ -74,17 +91,17 @@ END_TEST
 START_TEST(a_write_waits_for_brief_obstacles)
 {
     /* The write waits while the disks are being claimed, and while the janitor has the lock. */
-    fake_settling = true;
+    set_disks_are_being_claimed(true);
     write_arrives();
     time_passes(900);
-    fake_lock.quiet = true; /* The second obstacle follows the first. */
-    fake_settling = false;
+    set_janitor_has_lock(true); /* The second obstacle follows the first. */
+    set_disks_are_being_claimed(false);
     time_passes(900);
     ck_trace("");
 
     /* It runs as soon as both obstacles are gone. */
-    fake_lock.quiet = false;
-    time_passes(5);
+    set_janitor_has_lock(false);
+    time_passes(RETRY_MS);
     ck_trace("lock begin unlock reply:204 ");
 
     /* No timer is left behind. */
@@ -93,15 +110,28 @@ START_TEST(a_write_waits_for_brief_obstacles)
 }
 END_TEST
 
-START_TEST(a_write_gives_up_on_a_lasting_obstacle)
+START_TEST(a_write_gives_up_if_the_janitor_keeps_the_lock)
 {
-    /* In run 0, the janitor keeps the lock, and the write waits for 20 seconds. In run 1, it waits
-     * 10 seconds for the disks to be claimed, and then finds that another request has the lock. */
-    fake_lock.quiet = !_i;
-    fake_lock.taken = fake_settling = _i;
+    set_janitor_has_lock(true);
+
     write_arrives();
-    time_passes(_i ? 9999 : 19999);
+    time_passes(JANITOR_WAIT_MS - 1);
     ck_trace("");
+
+    time_passes(1);
+    ck_trace("reply:409 ");
+}
+END_TEST
+
+START_TEST(a_write_stops_waiting_for_the_disks_and_fails_if_another_request_has_the_lock)
+{
+    set_disks_are_being_claimed(true);
+    fake_lock.taken = true;
+
+    write_arrives();
+    time_passes(CLAIM_WAIT_MS - 1);
+    ck_trace("");
+
     time_passes(1);
     ck_trace("reply:409 ");
 }
@@ -109,84 +139,129 @@ END_TEST
 
 START_TEST(a_restored_index_refuses_a_write_that_has_waited)
 {
-    fake_settling = true;
+    set_disks_are_being_claimed(true);
     write_arrives();
-    fake_settling = false;
+    set_disks_are_being_claimed(false);
     fake_index.restored = true;
-    time_passes(5);
+    time_passes(RETRY_MS);
     ck_trace("reply:503 ");
 }
 END_TEST
 
-/* `match`, `none_match` and `unmodified` are the headers If-Match, If-None-Match and
- * If-Unmodified-Since. The master sends a HEAD per condition to each replica. `asked` is the trace
- * of these requests, and `answer` has their statuses, with "-" for a timeout. */
-static const struct {
+/* The master checks a condition on an ETag or a date by sending a HEAD to each replica. */
+static const struct condition_case {
     const char *name;
-    int status;
-    const char *match, *none_match, *unmodified, *asked, *answer;
+    int expected_status;
+    const char *match;          /* The header If-Match. */
+    const char *none_match;     /* The header If-None-Match. */
+    const char *unmodified;     /* The header If-Unmodified-Since. */
+    const char *expected_heads; /* The trace of the HEAD requests, or NULL if it is not checked. */
+    /* A status per HEAD, with "-" for a timeout. If this is NULL, no HEAD may be sent. */
+    const char *head_responses;
 } conditions[] = {
-    {"the object must exist", 204, .match = "*"},
-    {"the object must not exist", 412, .none_match = "*"},
+    {.name = "the object must exist", .expected_status = 204, .match = "*"},
+    {.name = "the object must not exist", .expected_status = 412, .none_match = "*"},
     /* The client may have seen the ETag of the second replica. */
-    {"one replica matches", 204, .match = "\"a\"",
-     .asked = "ask:HEAD(v1:1@0mkv[If-Match: \"a\"],v2:1@0mkv[If-Match: \"a\"]) ",
-     .answer = "412 200"},
-    {"If-Match overrides the date, and fails", 412, .match = "\"a\"", .unmodified = "then",
-     .answer = "412 -"},
-    {"no replica responds", 503, .match = "\"a\"", .answer = "- -"},
-    {"one replica has the unwanted ETag", 412, .none_match = "\"a\"", .answer = "200 304"},
-    {"the only response has another ETag", 204, .none_match = "\"a\"", .answer = "200 -"},
-    {"both replicas are unmodified", 204, .unmodified = "then", .answer = "200 200"},
-    {"If-Match holds, but If-None-Match fails", 412, .match = "\"a\"", .none_match = "\"b\"",
-     .asked = "ask:HEAD(v1:1@0mkv[If-Match: \"a\"],v2:1@0mkv[If-Match: \"a\"],"
-              "v1:1@0mkv[If-None-Match: \"b\"],v2:1@0mkv[If-None-Match: \"b\"]) ",
-     .answer = "200 412 200 304"},
-    {"one replica is unmodified, and If-None-Match holds", 204, .none_match = "\"b\"",
-     .unmodified = "then", .answer = "412 200 200 200"},
+    {.name = "one replica matches",
+     .expected_status = 204,
+     .match = "\"a\"",
+     .expected_heads = "ask:HEAD(v1:1@0mkv[If-Match: \"a\"],v2:1@0mkv[If-Match: \"a\"]) ",
+     .head_responses = "412 200"},
+    {.name = "If-Match overrides the date, and fails",
+     .expected_status = 412,
+     .match = "\"a\"",
+     .unmodified = "then",
+     .head_responses = "412 -"},
+    {.name = "no replica responds",
+     .expected_status = 503,
+     .match = "\"a\"",
+     .head_responses = "- -"},
+    {.name = "one replica has the unwanted ETag",
+     .expected_status = 412,
+     .none_match = "\"a\"",
+     .head_responses = "200 304"},
+    {.name = "the only response has another ETag",
+     .expected_status = 204,
+     .none_match = "\"a\"",
+     .head_responses = "200 -"},
+    {.name = "both replicas are unmodified",
+     .expected_status = 204,
+     .unmodified = "then",
+     .head_responses = "200 200"},
+    {.name = "If-Match holds, but If-None-Match fails",
+     .expected_status = 412,
+     .match = "\"a\"",
+     .none_match = "\"b\"",
+     .expected_heads = "ask:HEAD(v1:1@0mkv[If-Match: \"a\"],v2:1@0mkv[If-Match: \"a\"],"
+                       "v1:1@0mkv[If-None-Match: \"b\"],v2:1@0mkv[If-None-Match: \"b\"]) ",
+     .head_responses = "200 412 200 304"},
+    {.name = "one replica is unmodified, and If-None-Match holds",
+     .expected_status = 204,
+     .none_match = "\"b\"",
+     .unmodified = "then",
+     .head_responses = "412 200 200 200"},
 };
 
 START_TEST(a_write_runs_only_if_its_conditions_hold)
 {
-    client.match = conditions[_i].match;
-    client.none_match = conditions[_i].none_match;
-    client.unmodified = conditions[_i].unmodified;
+    const struct condition_case *row = &conditions[_i];
+    client.match = row->match;
+    client.none_match = row->none_match;
+    client.unmodified = row->unmodified;
+
     write_arrives();
-    if (conditions[_i].asked)
-        ck_assert_str_eq(trace + strlen("lock "), conditions[_i].asked);
-    ck_assert_int_eq(questions.pending, conditions[_i].answer != NULL);
-    if (questions.pending)
-        volumes_answer(conditions[_i].answer);
-    ck_assert_msg(client.status == conditions[_i].status, "%s: %d", conditions[_i].name,
-                  client.status);
-    ck_assert_uint_eq(count_words(trace, "begin"), client.status == 204);
+    if (row->expected_heads)
+        ck_assert_str_eq(trace + strlen("lock "), row->expected_heads);
+    bool has_sent_heads = questions.pending;
+    ck_row(has_sent_heads == (row->head_responses != NULL));
+    if (has_sent_heads)
+        volumes_answer(row->head_responses);
+
+    ck_assert_msg(client.status == row->expected_status, "%s: %d", row->name, client.status);
+    unsigned expected_runs = row->expected_status == 204 ? 1 : 0;
+    ck_row(count_words(trace, "begin") == expected_runs);
 }
 END_TEST
 
-START_TEST(the_index_alone_decides_conditions_on_a_missing_key)
+START_TEST(if_none_match_holds_for_a_missing_key_without_a_head_request)
 {
-    index_holds("", "");
-    client.match = _i ? "\"a\"" : NULL;
-    client.none_match = _i ? NULL : "*";
+    index_holds("", ""); /* The key does not exist. */
+    client.none_match = "*";
+
     write_arrives();
-    ck_assert_int_eq(client.status, _i ? 412 : 204);
+
+    ck_assert_int_eq(client.status, 204);
     ck_assert(!questions.pending);
 }
 END_TEST
 
-/* memory_sweep() calls this with k = 1, 2 and so on, and the k-th allocation fails. */
-static void play_without_memory(unsigned k)
+START_TEST(if_match_fails_for_a_missing_key_without_a_head_request)
+{
+    index_holds("", ""); /* The key does not exist. */
+    client.match = "\"a\"";
+
+    write_arrives();
+
+    ck_assert_int_eq(client.status, 412);
+    ck_assert(!questions.pending);
+}
+END_TEST
+
+/* memory_sweep() calls this once for each allocation, so that each allocation fails in turn. */
+static void run_with_a_failing_allocation(unsigned failing_allocation)
 {
     setup();
-    fake_lock.quiet = true;
+    set_janitor_has_lock(true);
     client.match = "\"a\"";
-    memory_arm(k);
+
+    memory_arm(failing_allocation);
     write_arrives();
-    fake_lock.quiet = false;
-    time_passes(5);
+    set_janitor_has_lock(false);
+    time_passes(RETRY_MS);
     if (questions.pending)
         volumes_all_answer("200");
-    memory.left = 0;
+    memory.left = 0; /* No further allocation fails. */
+
     ck_assert_uint_eq(client.answers, 1);
     ck_assert(client.status == 204 || client.status == 500);
     ck_assert_ptr_null(fake_timers);
@@ -194,7 +269,7 @@ static void play_without_memory(unsigned k)
 
 START_TEST(memory_may_run_out_anywhere)
 {
-    memory_sweep(play_without_memory);
+    memory_sweep(run_with_a_failing_allocation);
 }
 END_TEST
 
@@ -203,10 +278,12 @@ int main(void)
     const struct played tests[] = {
         {a_write_without_obstacles_runs_at_once, 1},
         {a_write_waits_for_brief_obstacles, 1},
-        {a_write_gives_up_on_a_lasting_obstacle, 2},
+        {a_write_gives_up_if_the_janitor_keeps_the_lock, 1},
+        {a_write_stops_waiting_for_the_disks_and_fails_if_another_request_has_the_lock, 1},
         {a_restored_index_refuses_a_write_that_has_waited, 1},
         {a_write_runs_only_if_its_conditions_hold, ROW_COUNT(conditions)},
-        {the_index_alone_decides_conditions_on_a_missing_key, 2},
+        {if_none_match_holds_for_a_missing_key_without_a_head_request, 1},
+        {if_match_fails_for_a_missing_key_without_a_head_request, 1},
         {memory_may_run_out_anywhere, 1},
         {NULL, 0}};
     return play_all("master_edit", tests, setup, teardown);

@@ -3,9 +3,10 @@
  *
  * The issuer is an OpenID Connect provider. A workload exchanges the issuer's token for a session,
  * and the web console (`is_console`) redeems an authorization code instead. For each row,
- * run_exchange() builds a token, runs one exchange, and checks the result. The default token is
+ * expect_exchange() builds a token, runs one exchange, and checks the result. The default token is
  * valid, and has the subject "ann" and the group "readonly". A row expects a session, unless it has
  * a `result`, in which case `cause` is a part of the message. JSON is written with single quotes.
+ * INVALID(), REFUSED() and NO_ISSUER() set both the `result` and the `cause`.
  */
 #define WALL_MS UINT64_C(1000000) /* The claims in the tables are checked at the second 1000. */
 
@@ -24,6 +25,7 @@
 #include "tests/fuzz/web_session_checks.h"
 #include "tests/unit/common/access/token_fixture.h"
 #include "tests/unit/fake.h"
+#include "tests/unit/rows.h"
 
 #define INVALID(text)   .result = EXCHANGE_INVALID, .cause = (text)
 #define REFUSED(text)   .result = EXCHANGE_REFUSED, .cause = (text)
@@ -40,23 +42,36 @@ FAKE(unsigned, policy_claims, const struct policy *policy UNUSED)
 
 struct row {
     const char *name;
+
+    /* The token. */
     const char *claims, *without; /* These replace or remove claims of a valid token. */
-    const char *header, *signature, *userinfo, *session_policy;
+    const char *header;
+    const char *signature; /* The name of the signing key, or "forged". */
+
+    /* The request. */
+    const char *session_policy;
     const char *role;
-    const char *tools; /* The policies of the key for tools, if they differ. "" means no key. */
-    char *claim_option;
-    bool is_console, allows_any_policy;
-    unsigned waits_ms; /* The exchange is still waiting just before this time. */
-    bool gets_secret;  /* The sign-in secret is created at that moment. */
-    int token_status;  /* The token endpoint fails with this status. */
+    bool is_console;
+
+    /* The master and the issuer. */
+    char *claim_option;     /* The claim that names policies, instead of "groups". */
+    bool allows_any_policy; /* The master uses `any_policy` instead of its usual list. */
+    const char *userinfo; /* The claims from the userinfo endpoint, which fails if this is NULL. */
+    int token_status;     /* The token endpoint fails with this status. */
+    unsigned waits_ms;    /* The exchange is still waiting just before this time. */
+    bool gets_secret;     /* The sign-in secret is created at that moment. */
+
+    /* The expected results. */
     enum exchange_result result;
-    const char *cause, *grants,
-        *display_name; /* A session has "readonly" unless `grants` is set. */
+    const char *cause;
+    const char *grants; /* The session's policies. The default is "readonly". */
+    const char *tools;  /* The policies of the key for tools, if they differ. "" means no key. */
+    const char *display_name;
 };
 
 /* A group grants the policy of the same name if `policies` lists it, and `subjects` has entries of
  * the form "SUBJECT=POLICY". The store lacks the policies "absent" and "limits". */
-static const struct oidc_options usual = {
+static const struct oidc_options usual_options = {
     .issuer = ISSUER,
     .client_id = "larder",
     .ca = "ca.pem",
@@ -166,12 +181,15 @@ struct json *issuer_client_call(struct issuer_client *client UNUSED, struct issu
 
 /* --- One exchange --- */
 
-/* The store has the built-in policies, and the policies p0 to p32. */
-static void load_policies(bool has_secret, const char *why_incomplete)
+enum sign_in_secret { WITHOUT_SECRET, WITH_SECRET };
+
+/* Gives the store the policies p0 to p32 and "a team", in addition to the built-in policies. If
+ * `why_incomplete` is not NULL, the master knows that it may lack some policies. */
+static void load_policies(enum sign_in_secret secret, const char *why_incomplete)
 {
     SCOPED_BUF lines = BUF_INIT;
     char alias[POLICY_ALIAS_SIZE];
-    if (has_secret)
+    if (secret == WITH_SECRET)
         buf_adds(&lines, WEB_SECRET_ENTRY " secret download #+iam document={}\n");
     for (int i = 0; i <= 32; i++)
         buf_addf(&lines, "policy#p%d none download #+iam document={}\n", i);
@@ -184,10 +202,10 @@ static void setup(void)
 {
     be_quiet();
     remote.key = "first";
-    config.oidc = usual;
+    config.oidc = usual_options;
     fake_master.credentials = web_credentials();
     web_session_setup(&config.oidc);
-    load_policies(true, NULL);
+    load_policies(WITH_SECRET, NULL);
     fake_master.issuer = issuer_new(&fake_worker);
 }
 
@@ -200,19 +218,25 @@ static void teardown(void)
 
 static void add_token(struct buf *token, const struct row *row)
 {
-    static const char *const defaults[][2] = {{"'iss'", ("'" ISSUER "'")}, {"'aud'", "'larder'"},
-                                              {"'sub'", "'ann'"},          {"'iat'", "1000"},
-                                              {"'exp'", "1001"},           {"'nonce'", "'once'"},
-                                              {"'groups'", "['readonly']"}};
-    SCOPED_BUF quoted = BUF_INIT, header = BUF_INIT, claims = BUF_INIT;
+    static const struct {
+        const char *name, *value;
+    } defaults[] = {{"'iss'", ("'" ISSUER "'")}, {"'aud'", "'larder'"}, {"'sub'", "'ann'"},
+                    {"'iat'", "1000"},           {"'exp'", "1001"},     {"'nonce'", "'once'"},
+                    {"'groups'", "['readonly']"}};
+    SCOPED_BUF quoted = BUF_INIT;
 
     /* This 'jti' gives the token both characters in which base64url differs from base64. */
     buf_addf(&quoted, "{%s", or_else(row->claims, "'jti':'?????~~~~~'"));
-    for (size_t i = 0; i < sizeof defaults / sizeof *defaults; i++)
-        if (!strstr(quoted.data, defaults[i][0]) &&
-            strcmp(or_else(row->without, ""), defaults[i][0]) != 0)
-            buf_addf(&quoted, ",%s:%s", defaults[i][0], defaults[i][1]);
+    FOR_EACH (claim, defaults) {
+        bool is_replaced = strstr(quoted.data, claim->name) != NULL;
+        bool is_removed = !strcmp(or_else(row->without, ""), claim->name);
+        if (!is_replaced && !is_removed)
+            buf_addf(&quoted, ",%s:%s", claim->name, claim->value);
+    }
     buf_addc(&quoted, '}');
+
+    SCOPED_BUF header = BUF_INIT;
+    SCOPED_BUF claims = BUF_INIT;
     add_json(&header, or_else(row->header, "{'alg':'ES256'}"));
     add_json(&claims, quoted.data);
     add_part(token, header.data, header.len);
@@ -243,10 +267,13 @@ static void check_tools_key(const struct row *row, const struct session_key *key
     struct row tools = *row;
     tools.is_console = false;
     tools.grants = or_else(row->tools, row->grants);
-    if (row->is_console && (!row->tools || *row->tools))
+    bool expects_no_key = !row->is_console || (row->tools && !*row->tools);
+    if (expects_no_key) {
+        ck_row(key->access_key[0] == 0);
+        ck_row(key->token.len == 0);
+    } else {
         check_session(&tools, key);
-    else
-        ck_assert_msg(!*key->access_key && !key->token.len, "%s", row->name);
+    }
 }
 
 static void done(void *arg, enum exchange_result result)
@@ -255,16 +282,17 @@ static void done(void *arg, enum exchange_result result)
     note("done");
 }
 
-static void run_exchange(const struct row *row)
+static void expect_exchange(const struct row *row)
 {
-    static const struct sign_on_code code = {"c&d", "v", "once", "uri"};
+    static const struct sign_on_code code = {
+        .code = "c&d", .code_verifier = "v", .nonce = "once", .redirect_uri = "uri"};
     SCOPED_BUF token = BUF_INIT;
     enum exchange_result result = EXCHANGE_OK;
     add_token(&token, row);
     remote.row = row;
     remote.token = token.data;
     config.oidc.claim = row->claim_option;
-    config.oidc.policies = row->allows_any_policy ? any_policy : usual.policies;
+    config.oidc.policies = row->allows_any_policy ? any_policy : usual_options.policies;
     struct exchange exchange = {.worker = &fake_worker,
                                 .token = row->is_console ? NULL : token.data,
                                 .code = row->is_console ? &code : NULL,
@@ -273,6 +301,7 @@ static void run_exchange(const struct row *row)
                                 .seconds = SESSION_SECONDS,
                                 .done = done,
                                 .arg = &result};
+
     trace[0] = 0;
     exchange_start_eager(&exchange);
     for (int jobs = 0; jobs < 2 && fake_pool.job; jobs++)
@@ -280,13 +309,14 @@ static void run_exchange(const struct row *row)
     if (row->waits_ms) {
         time_passes(row->waits_ms - 1);
         ck_assert_int_eq(count_words(trace, "done"), 0);
-        load_policies(row->gets_secret, NULL);
+        load_policies(row->gets_secret ? WITH_SECRET : WITHOUT_SECRET, NULL);
         time_passes(1);
     }
-    ck_assert_msg(count_words(trace, "done") == 1 && result == row->result, "%s: %d, %s", row->name,
-                  result, buf_text(&exchange.why));
+
+    ck_row(count_words(trace, "done") == 1);
+    ck_assert_msg(result == row->result, "%s: %d, %s", row->name, result, buf_text(&exchange.why));
     assert_cause(row->name, exchange.why.data, row->cause);
-    if (!result) {
+    if (result == EXCHANGE_OK) {
         check_session(row, &exchange.key);
         check_tools_key(row, &exchange.tools_key);
         ck_trace("catch-up done ");
@@ -305,191 +335,366 @@ static void tick_after(uint64_t ms)
 
 /* --- The tests --- */
 
-START_TEST(which_tokens_are_valid)
+START_TEST(a_token_needs_a_signature_from_a_key_of_the_issuer)
 {
     static const struct row rows[] = {
-        {"white space", .signature = "first\t\r\n"},
-        {"a forgery", .signature = "forged", INVALID("does not match")},
-        {"an unknown key", .signature = "other", INVALID("no key for")},
-        {"an unknown key ID", .header = "{'alg':'ES256','kid':'other'}", INVALID("no key for")},
-
-        /* The header must name a supported algorithm and type. */
-        {"the algorithm 'none'", .header = "{'alg':'none'}", INVALID("algorithm")},
-        {"a symmetric algorithm", .header = "{'alg':'HS256'}", INVALID("algorithm")},
-        {"an algorithm in lower case", .header = "{'alg':'es256'}", INVALID("algorithm")},
-        {"no algorithm", .header = "{}", INVALID("algorithm")},
-        {"an extension", .header = "{'alg':'ES256','crit':['b64']}", INVALID("'crit'")},
-        {"an access token", .header = "{'alg':'ES256','typ':'at+jwt'}"},
-        {"a logout token", .header = "{'alg':'ES256','typ':'logout+jwt'}", INVALID("type")},
-        {"a number as the type", .header = "{'alg':'ES256','typ':7}", INVALID("type")},
-        {"an event", "'events':{}", INVALID("type")},
-
-        /* The issuer must match exactly. */
-        {"no issuer", .without = "'iss'", INVALID("('iss')")},
-        {"a longer issuer", "'iss':'" ISSUER "/'", INVALID("('iss')")},
-        {"a shorter issuer", "'iss':'https://issuer'", INVALID("('iss')")},
-        {"an issuer in upper case", "'iss':'https://ISSUER.example'", INVALID("('iss')")},
-
-        /* The audience or the authorized party must be configured. */
-        {"several audiences", .claims = "'aud':['other','larder']"},
-        {"a workload's audience", .claims = "'aud':'pods','azp':'other'"},
-        {"no audience", .without = "'aud'", INVALID("('aud')")},
-        {"similar audiences", "'aud':['larde','larder2','jobs,pods',['larder']]",
-         INVALID("('aud')")},
-        {"the client as the party", .claims = "'azp':'larder'"},
-        {"another party", "'azp':'larder2'", INVALID("('azp')")},
-        {"a list as the party", "'azp':['larder']", INVALID("('azp')")},
-        {"a listed party", .claims = "'aud':'account','azp':'ci'"},
-        {"a party as the audience", "'aud':'ci'", INVALID("('aud')")},
-        {"a number as the audience", "'azp':'ci','aud':7", INVALID("('aud')")},
-        {"a party without an audience", "'azp':'ci'", .without = "'aud'", INVALID("('aud')")},
-        {"the client only as the party", "'aud':'account','azp':'larder'",
-         INVALID("--oidc-party=larder")},
-        {"the client only as an audience", "'aud':['larder','account'],'azp':'app'",
-         INVALID("--oidc-audience=larder")},
-
-        /* The subject must be a text without a NUL. */
-        {"no subject", .without = "'sub'", INVALID("('sub')")},
-        {"a number as the subject", "'sub':7", INVALID("('sub')")},
-        {"a NUL in the subject", "'sub':'job\\u0000x'", INVALID("not valid")},
-
-        /* The time is 1000, and the issuer's clock may be five minutes ahead. */
-        {"half a second is left", .claims = "'exp':1000.5"},
-        {"expired", "'exp':1000", .result = EXCHANGE_EXPIRED, .cause = "expired"},
-        {"no expiry", .without = "'exp'", INVALID("lacks")},
-        {"a text as the expiry", "'exp':'2000'", INVALID("not a number")},
-        {"no time of issue", .without = "'iat'", INVALID("lacks")},
-        {"a text as the start", "'nbf':'2000'", INVALID("not a number")},
-        {"the start 0", .claims = "'nbf':0"},
-        {"five minutes early", .claims = "'iat':1300,'nbf':1300"},
-        {"issued later", "'iat':1301,'nbf':1000", INVALID("not valid before")},
-        {"starting later", "'nbf':1301", INVALID("not valid before")},
-        {"never starting", "'nbf':1e300", INVALID("not valid before")},
+        {.name = "white space", .signature = "first\t\r\n"},
+        {.name = "a forgery", .signature = "forged", INVALID("does not match")},
+        {.name = "an unknown key", .signature = "other", INVALID("no key for")},
+        {.name = "an unknown key ID",
+         .header = "{'alg':'ES256','kid':'other'}",
+         INVALID("no key for")},
     };
 
     FOR_EACH (row, rows)
-        run_exchange(row);
+        expect_exchange(row);
 }
 END_TEST
 
-START_TEST(what_a_token_is_granted)
+START_TEST(the_header_must_name_a_supported_algorithm_and_type)
 {
     static const struct row rows[] = {
-        {"a text", "'groups':'writeonly'", .grants = "writeonly"},
-        {"two policies", "'groups':['readonly','writeonly']", .grants = "readonly,writeonly"},
-        {"among other groups",
-         .claims = "'groups':['readwrite','operators','absent',7,'readonly']"},
-        {"a policy that is not listed", "'groups':['readwrite','*']", NO_POLICY},
-        {"similar names", "'groups':['READONLY','read','/readonly',' readonly',['readonly']]",
-         NO_POLICY},
-        {"a group with a comma", "'groups':'staff,readonly'", NO_POLICY},
-        {"a workload is no admin", "'groups':['operators']", NO_POLICY},
-        {"no claim", "'policy':'readonly'", .without = "'groups'", REFUSED("no claim 'groups'")},
-        {"a listed policy that is missing", "'groups':'absent'",
-         REFUSED("'absent', which does not")},
-        {"unsafe characters", "'groups':'B\\u00fcro\\u0085\\uffff'",
-         REFUSED("groups='Büro?\?\?\?\?'")},
-
-        /* If any policy is allowed, a claim names policies, but is never a pattern. */
-        {"MinIO's list", "'groups':'absent, readwrite,p0'", .allows_any_policy = true,
-         .grants = "readwrite,p0"},
-        {"a name that the store does not allow", "'groups':'a team'", .allows_any_policy = true,
-         .grants = "policy-28a7d54d15acfd45"},
-        {"no policy of any name", "'groups':',sign-in#secret'", .allows_any_policy = true,
-         NO_POLICY},
-        {"a group's path", "'groups':'/p0'", .allows_any_policy = true, NO_POLICY},
-        {"a claim is no pattern", "'groups':'*'", .allows_any_policy = true, NO_POLICY},
-
-        /* A subject that matches exactly has policies of its own. */
-        {"a subject", "'sub':'job'", .without = "'groups'", .grants = "readwrite"},
-        {"a subject and a claim", "'sub':'job'", .grants = "readonly,readwrite"},
-        {"an escaped subject", "'sub':'cn=ann,ou'", .grants = "readonly,writeonly"},
-        {"a longer subject", .claims = "'sub':'job2'"},
-        {"a shorter subject", .claims = "'sub':'jo'"},
-        {"a subject in upper case", .claims = "'sub':'JOB'"},
-        {"a subject with a missing policy", "'sub':'limited'", REFUSED("'limits', which does not")},
-
-        /* The claim's name may be a path. */
-        {"a nested claim", "'a':{'b':'writeonly'}", .claim_option = "a.b", .grants = "writeonly"},
-        {"a claim with a dot", "'a.b':'writeonly'", .claim_option = "a.b", .grants = "writeonly"},
-        {"parts of the path", "'a':'readonly','b':'readonly'", .claim_option = "a.b", NO_POLICY},
-
-        /* A session policy grants nothing by itself. */
-        {"a session policy", .session_policy = "{}"},
-        {"only a session policy", "'groups':[]", .session_policy = "{}", NO_POLICY},
-
-        /* The display name is escaped. */
-        {"a name", "'preferred_username':'a b','email':'c@d'", .display_name = "oidc:ann/a%20b"},
-        {"an address", "'sub':'a/b','email':'c@d'", .display_name = "oidc:a%2Fb/c@d"},
+        {.name = "the algorithm 'none'", .header = "{'alg':'none'}", INVALID("algorithm")},
+        {.name = "a symmetric algorithm", .header = "{'alg':'HS256'}", INVALID("algorithm")},
+        {.name = "an algorithm in lower case", .header = "{'alg':'es256'}", INVALID("algorithm")},
+        {.name = "no algorithm", .header = "{}", INVALID("algorithm")},
+        {.name = "an extension", .header = "{'alg':'ES256','crit':['b64']}", INVALID("'crit'")},
+        {.name = "an access token", .header = "{'alg':'ES256','typ':'at+jwt'}"},
+        {.name = "a logout token", .header = "{'alg':'ES256','typ':'logout+jwt'}", INVALID("type")},
+        {.name = "a number as the type", .header = "{'alg':'ES256','typ':7}", INVALID("type")},
+        {.name = "an event", .claims = "'events':{}", INVALID("type")},
     };
 
     FOR_EACH (row, rows)
-        run_exchange(row);
+        expect_exchange(row);
+}
+END_TEST
 
+START_TEST(the_issuer_must_match_exactly)
+{
+    static const struct row rows[] = {
+        {.name = "no issuer", .without = "'iss'", INVALID("('iss')")},
+        {.name = "a longer issuer", .claims = "'iss':'" ISSUER "/'", INVALID("('iss')")},
+        {.name = "a shorter issuer", .claims = "'iss':'https://issuer'", INVALID("('iss')")},
+        {.name = "an issuer in upper case",
+         .claims = "'iss':'https://ISSUER.example'",
+         INVALID("('iss')")},
+    };
+
+    FOR_EACH (row, rows)
+        expect_exchange(row);
+}
+END_TEST
+
+START_TEST(the_audience_or_the_authorized_party_must_be_configured)
+{
+    static const struct row rows[] = {
+        {.name = "several audiences", .claims = "'aud':['other','larder']"},
+        {.name = "a workload's audience", .claims = "'aud':'pods','azp':'other'"},
+        {.name = "no audience", .without = "'aud'", INVALID("('aud')")},
+        {.name = "similar audiences",
+         .claims = "'aud':['larde','larder2','jobs,pods',['larder']]",
+         INVALID("('aud')")},
+        {.name = "the client as the party", .claims = "'azp':'larder'"},
+        {.name = "another party", .claims = "'azp':'larder2'", INVALID("('azp')")},
+        {.name = "a list as the party", .claims = "'azp':['larder']", INVALID("('azp')")},
+        {.name = "a listed party", .claims = "'aud':'account','azp':'ci'"},
+        {.name = "a party as the audience", .claims = "'aud':'ci'", INVALID("('aud')")},
+        {.name = "a number as the audience", .claims = "'azp':'ci','aud':7", INVALID("('aud')")},
+        {.name = "a party without an audience",
+         .claims = "'azp':'ci'",
+         .without = "'aud'",
+         INVALID("('aud')")},
+        {.name = "the client only as the party",
+         .claims = "'aud':'account','azp':'larder'",
+         INVALID("--oidc-party=larder")},
+        {.name = "the client only as an audience",
+         .claims = "'aud':['larder','account'],'azp':'app'",
+         INVALID("--oidc-audience=larder")},
+    };
+
+    FOR_EACH (row, rows)
+        expect_exchange(row);
+}
+END_TEST
+
+START_TEST(the_subject_must_be_a_text_without_a_nul)
+{
+    static const struct row rows[] = {
+        {.name = "no subject", .without = "'sub'", INVALID("('sub')")},
+        {.name = "a number as the subject", .claims = "'sub':7", INVALID("('sub')")},
+        {.name = "a NUL in the subject", .claims = "'sub':'job\\u0000x'", INVALID("not valid")},
+    };
+
+    FOR_EACH (row, rows)
+        expect_exchange(row);
+}
+END_TEST
+
+/* The time is 1000, and the issuer's clock may be five minutes ahead. */
+START_TEST(a_token_is_valid_only_between_its_start_and_its_expiry)
+{
+    static const struct row rows[] = {
+        {.name = "half a second is left", .claims = "'exp':1000.5"},
+        {.name = "expired", .claims = "'exp':1000", .result = EXCHANGE_EXPIRED, .cause = "expired"},
+        {.name = "no expiry", .without = "'exp'", INVALID("lacks")},
+        {.name = "a text as the expiry", .claims = "'exp':'2000'", INVALID("not a number")},
+        {.name = "no time of issue", .without = "'iat'", INVALID("lacks")},
+        {.name = "a text as the start", .claims = "'nbf':'2000'", INVALID("not a number")},
+        {.name = "the start 0", .claims = "'nbf':0"},
+        {.name = "five minutes early", .claims = "'iat':1300,'nbf':1300"},
+        {.name = "issued later", .claims = "'iat':1301,'nbf':1000", INVALID("not valid before")},
+        {.name = "starting later", .claims = "'nbf':1301", INVALID("not valid before")},
+        {.name = "never starting", .claims = "'nbf':1e300", INVALID("not valid before")},
+    };
+
+    FOR_EACH (row, rows)
+        expect_exchange(row);
+}
+END_TEST
+
+START_TEST(a_group_grants_the_listed_policy_of_the_same_name)
+{
+    static const struct row rows[] = {
+        {.name = "a text", .claims = "'groups':'writeonly'", .grants = "writeonly"},
+        {.name = "two policies",
+         .claims = "'groups':['readonly','writeonly']",
+         .grants = "readonly,writeonly"},
+        {.name = "among other groups",
+         .claims = "'groups':['readwrite','operators','absent',7,'readonly']"},
+        {.name = "a policy that is not listed", .claims = "'groups':['readwrite','*']", NO_POLICY},
+        {.name = "similar names",
+         .claims = "'groups':['READONLY','read','/readonly',' readonly',['readonly']]",
+         NO_POLICY},
+        {.name = "a group with a comma", .claims = "'groups':'staff,readonly'", NO_POLICY},
+        {.name = "a workload is no admin", .claims = "'groups':['operators']", NO_POLICY},
+        {.name = "no claim",
+         .claims = "'policy':'readonly'",
+         .without = "'groups'",
+         REFUSED("no claim 'groups'")},
+        {.name = "a listed policy that is missing",
+         .claims = "'groups':'absent'",
+         REFUSED("'absent', which does not")},
+        {.name = "unsafe characters",
+         .claims = "'groups':'B\\u00fcro\\u0085\\uffff'",
+         REFUSED("groups='Büro?\?\?\?\?'")},
+    };
+
+    FOR_EACH (row, rows)
+        expect_exchange(row);
+}
+END_TEST
+
+START_TEST(a_claim_may_name_any_policy_if_that_is_allowed_but_is_never_a_pattern)
+{
+    static const struct row rows[] = {
+        {.name = "MinIO's list",
+         .claims = "'groups':'absent, readwrite,p0'",
+         .allows_any_policy = true,
+         .grants = "readwrite,p0"},
+        {.name = "a name that the store does not allow",
+         .claims = "'groups':'a team'",
+         .allows_any_policy = true,
+         .grants = "policy-28a7d54d15acfd45"},
+        {.name = "no policy of any name",
+         .claims = "'groups':',sign-in#secret'",
+         .allows_any_policy = true,
+         NO_POLICY},
+        {.name = "a group's path",
+         .claims = "'groups':'/p0'",
+         .allows_any_policy = true,
+         NO_POLICY},
+        {.name = "a claim is no pattern",
+         .claims = "'groups':'*'",
+         .allows_any_policy = true,
+         NO_POLICY},
+    };
+
+    FOR_EACH (row, rows)
+        expect_exchange(row);
+}
+END_TEST
+
+START_TEST(a_subject_that_matches_exactly_has_policies_of_its_own)
+{
+    static const struct row rows[] = {
+        {.name = "a subject",
+         .claims = "'sub':'job'",
+         .without = "'groups'",
+         .grants = "readwrite"},
+        {.name = "a subject and a claim", .claims = "'sub':'job'", .grants = "readonly,readwrite"},
+        {.name = "an escaped subject",
+         .claims = "'sub':'cn=ann,ou'",
+         .grants = "readonly,writeonly"},
+        {.name = "a longer subject", .claims = "'sub':'job2'"},
+        {.name = "a shorter subject", .claims = "'sub':'jo'"},
+        {.name = "a subject in upper case", .claims = "'sub':'JOB'"},
+        {.name = "a subject with a missing policy",
+         .claims = "'sub':'limited'",
+         REFUSED("'limits', which does not")},
+    };
+
+    FOR_EACH (row, rows)
+        expect_exchange(row);
+}
+END_TEST
+
+START_TEST(the_name_of_the_claim_may_be_a_path)
+{
+    static const struct row rows[] = {
+        {.name = "a nested claim",
+         .claims = "'a':{'b':'writeonly'}",
+         .claim_option = "a.b",
+         .grants = "writeonly"},
+        {.name = "a claim with a dot",
+         .claims = "'a.b':'writeonly'",
+         .claim_option = "a.b",
+         .grants = "writeonly"},
+        {.name = "parts of the path",
+         .claims = "'a':'readonly','b':'readonly'",
+         .claim_option = "a.b",
+         NO_POLICY},
+    };
+
+    FOR_EACH (row, rows)
+        expect_exchange(row);
+}
+END_TEST
+
+START_TEST(a_session_policy_alone_grants_nothing)
+{
+    static const struct row rows[] = {
+        {.name = "a session policy", .session_policy = "{}"},
+        {.name = "only a session policy",
+         .claims = "'groups':[]",
+         .session_policy = "{}",
+         NO_POLICY},
+    };
+
+    FOR_EACH (row, rows)
+        expect_exchange(row);
+}
+END_TEST
+
+START_TEST(the_display_name_is_escaped)
+{
+    static const struct row rows[] = {
+        {.name = "a name",
+         .claims = "'preferred_username':'a b','email':'c@d'",
+         .display_name = "oidc:ann/a%20b"},
+        {.name = "an address",
+         .claims = "'sub':'a/b','email':'c@d'",
+         .display_name = "oidc:a%2Fb/c@d"},
+    };
+
+    FOR_EACH (row, rows)
+        expect_exchange(row);
+}
+END_TEST
+
+START_TEST(a_group_with_a_path_names_a_policy_only_at_the_top_level)
+{
     /* If paths are allowed, the group "/p0" names the policy p0, but a nested path names none. */
     any_policy = (struct option_list)LIST("*", "/*");
-    run_exchange(&(struct row){"paths", "'groups':['/p0','/a/p1','//p2','/*','/readwrite','p3']",
-                               .allows_any_policy = true, .grants = "p0,p3"});
-
-    /* An exchange is refused while policies may be missing. */
-    load_policies(true, "policies may be missing");
-    run_exchange(
-        &(struct row){"incomplete", .result = EXCHANGE_NOT_READY, .cause = "may be missing"});
-
-    /* An exchange waits for the sign-in secret, but not for ever. */
-    load_policies(false, NULL);
-    run_exchange(&(struct row){"no secret", .waits_ms = 10000, .result = EXCHANGE_NOT_READY,
-                               .cause = "no sign-in secret"});
-    run_exchange(&(struct row){"a late secret", .waits_ms = 2000, .gets_secret = true});
+    expect_exchange(
+        &(struct row){.name = "paths",
+                      .claims = "'groups':['/p0','/a/p1','//p2','/*','/readwrite','p3']",
+                      .allows_any_policy = true,
+                      .grants = "p0,p3"});
 }
 END_TEST
 
-#define ROLE        "role/u8a_GOC7IT-gAyfL7cP0fr34_-0" /* These have the SHA-1 of the client ID. */
+START_TEST(an_exchange_is_refused_while_policies_may_be_missing)
+{
+    load_policies(WITH_SECRET, "policies may be missing");
+    expect_exchange(&(struct row){
+        .name = "incomplete", .result = EXCHANGE_NOT_READY, .cause = "may be missing"});
+}
+END_TEST
+
+START_TEST(an_exchange_waits_ten_seconds_for_the_sign_in_secret)
+{
+    load_policies(WITHOUT_SECRET, NULL);
+    expect_exchange(&(struct row){.name = "no secret",
+                                  .waits_ms = 10000,
+                                  .result = EXCHANGE_NOT_READY,
+                                  .cause = "no sign-in secret"});
+}
+END_TEST
+
+START_TEST(a_waiting_exchange_succeeds_once_the_sign_in_secret_exists)
+{
+    load_policies(WITHOUT_SECRET, NULL);
+    expect_exchange(&(struct row){.name = "a late secret", .waits_ms = 2000, .gets_secret = true});
+}
+END_TEST
+
+/* The name of a role has the SHA-1 of a client ID, which is "larder" or "app" here. */
+#define ROLE        "role/u8a_GOC7IT-gAyfL7cP0fr34_-0"
 #define ROLE_OF_APP "arn:minio:iam:::role/fRBDRz1Vv6kOhTDTWAHU44G8afA"
 
-START_TEST(who_gets_a_role)
+/* The role grants p1. REFUSED(ROLE) means that the message names the role which the client needs.
+ */
+START_TEST(only_the_client_of_a_role_gets_its_policies)
 {
     static const struct row rows[] = {
-        {"the role", .role = "arn:minio:iam:::" ROLE, .grants = "readonly,p1"},
-        {"with a region", .role = "arn:minio:iam:eu::" ROLE, .without = "'groups'", .grants = "p1"},
-        {"no role", REFUSED(ROLE)},
-        {"another client's role", .role = ROLE_OF_APP, REFUSED(ROLE)},
-        {"a further audience", "'aud':['jobs','larder']", REFUSED(ROLE)},
-        {"another audience", "'aud':'jobs'", .role = "arn:minio:iam:::" ROLE},
-        {"another party", "'azp':'ci'", .role = "arn:minio:iam:::" ROLE},
-        {"the console", .is_console = true, .grants = "readonly,p1"},
+        {.name = "the role", .role = "arn:minio:iam:::" ROLE, .grants = "readonly,p1"},
+        {.name = "with a region",
+         .role = "arn:minio:iam:eu::" ROLE,
+         .without = "'groups'",
+         .grants = "p1"},
+        {.name = "no role", REFUSED(ROLE)},
+        {.name = "another client's role", .role = ROLE_OF_APP, REFUSED(ROLE)},
+        {.name = "a further audience", .claims = "'aud':['jobs','larder']", REFUSED(ROLE)},
+        {.name = "another audience", .claims = "'aud':'jobs'", .role = "arn:minio:iam:::" ROLE},
+        {.name = "another party", .claims = "'azp':'ci'", .role = "arn:minio:iam:::" ROLE},
+        {.name = "the console", .is_console = true, .grants = "readonly,p1"},
     };
 
     config.oidc.role_policies = (struct option_list)LIST("p1");
     FOR_EACH (row, rows)
-        run_exchange(row);
+        expect_exchange(row);
+}
+END_TEST
 
-    /* A role is refused if one of its policies is missing. */
+START_TEST(a_role_is_refused_if_one_of_its_policies_is_missing)
+{
+    tick_after(0); /* The background job fetches the issuer's configuration. */
     config.oidc.role_policies = (struct option_list)LIST("p1", "limits");
-    run_exchange(
-        &(struct row){"a missing policy", .is_console = true, REFUSED("'limits', which does not")});
+    expect_exchange(&(struct row){
+        .name = "a missing policy", .is_console = true, REFUSED("'limits', which does not")});
 }
 END_TEST
 
 START_TEST(each_issuer_has_its_own_keys_and_grants)
 {
-#define OF_CI(claims) "'iss':'https://ci'," claims, .signature = "ci"
+/* This makes a token that the extra issuer https://ci has issued and signed. */
+#define OF_CI(more) .claims = "'iss':'https://ci'," more, .signature = "ci"
     static const struct row rows[] = {
-        {"the main issuer", .display_name = "oidc:ann"},
-        {"the same subject", OF_CI("'aud':'builds'"), .grants = "p1",
+        {.name = "the main issuer", .display_name = "oidc:ann"},
+        {.name = "the same subject",
+         OF_CI("'aud':'builds'"),
+         .grants = "p1",
          .display_name = "oidc@ci:ann"},
-        {"the main issuer's subject", OF_CI("'aud':'builds','sub':'job'"), NO_POLICY},
-        {"the main issuer's audience", OF_CI("'aud':'jobs'"), INVALID("('aud')")},
-        {"the main issuer's key", "'iss':'https://ci','aud':'builds'", INVALID("no key")},
-        {"the extra issuer's audience", "'aud':'builds'", INVALID("('aud')")},
-        {"the extra issuer's key", .signature = "ci", INVALID("no key")},
-        {"a second client", "'aud':'app'", .role = ROLE_OF_APP, .grants = "p2",
+        {.name = "the main issuer's subject", OF_CI("'aud':'builds','sub':'job'"), NO_POLICY},
+        {.name = "the main issuer's audience", OF_CI("'aud':'jobs'"), INVALID("('aud')")},
+        {.name = "the main issuer's key",
+         .claims = "'iss':'https://ci','aud':'builds'",
+         INVALID("no key")},
+        {.name = "the extra issuer's audience", .claims = "'aud':'builds'", INVALID("('aud')")},
+        {.name = "the extra issuer's key", .signature = "ci", INVALID("no key")},
+        {.name = "a second client",
+         .claims = "'aud':'app'",
+         .role = ROLE_OF_APP,
+         .grants = "p2",
          .display_name = "oidc:ann"},
-        {"without its role", "'aud':'app'", REFUSED(ROLE_OF_APP)},
-        {"its role for the first client", .role = ROLE_OF_APP, INVALID("('aud')")},
-        {"its role for another issuer", OF_CI("'aud':'app'"), .role = ROLE_OF_APP,
+        {.name = "without its role", .claims = "'aud':'app'", REFUSED(ROLE_OF_APP)},
+        {.name = "its role for the first client", .role = ROLE_OF_APP, INVALID("('aud')")},
+        {.name = "its role for another issuer",
+         OF_CI("'aud':'app'"),
+         .role = ROLE_OF_APP,
          INVALID("('iss')")},
-        {"the console", OF_CI("'aud':'larder'"), .is_console = true, INVALID("('iss')")},
+        {.name = "the console", OF_CI("'aud':'larder'"), .is_console = true, INVALID("('iss')")},
     };
 
     SCOPED_BUF why = BUF_INIT;
@@ -501,109 +706,192 @@ START_TEST(each_issuer_has_its_own_keys_and_grants)
     fake_master.issuer = issuer_new(&fake_worker);
 
     FOR_EACH (row, rows)
-        run_exchange(row);
-    ck_assert(web_session_grants_to_subject("p1") && web_session_grants_to_subject("p2"));
+        expect_exchange(row);
+    ck_assert(web_session_grants_to_subject("p1"));
+    ck_assert(web_session_grants_to_subject("p2"));
 }
 END_TEST
 
 /* The master must not drop policies to make them fit, because one may have a Deny. */
-START_TEST(the_limits_of_a_session)
+START_TEST(a_session_has_at_most_32_policies)
 {
-    SCOPED_BUF names = BUF_INIT, claims = BUF_INIT, policy = BUF_INIT;
+    SCOPED_BUF names = BUF_INIT;
+    SCOPED_BUF claims = BUF_INIT;
     for (int i = 0; i < 32; i++)
         buf_addf(&names, "%sp%d", i ? "," : "", i);
 
     /* A session may have 32 policies. The repeated p0 counts only once. */
     buf_addf(&claims, "'groups':'%s,p0'", names.data);
-    run_exchange(
-        &(struct row){"32 policies", claims.data, .allows_any_policy = true, .grants = names.data});
-    buf_adds(&claims, ",'sub':'job'");
-    run_exchange(&(struct row){"a 33rd from the subject", claims.data, .allows_any_policy = true,
-                               NO_POLICY});
-    replace(&claims, ",p0'", ",p32'");
-    run_exchange(&(struct row){"33 policies", claims.data, .allows_any_policy = true,
-                               .result = EXCHANGE_TOO_LARGE, .cause = "more than 32"});
+    expect_exchange(&(struct row){.name = "32 policies",
+                                  .claims = claims.data,
+                                  .allows_any_policy = true,
+                                  .grants = names.data});
 
+    /* The subject "job" adds the policy "readwrite". */
+    buf_adds(&claims, ",'sub':'job'");
+    expect_exchange(&(struct row){.name = "a 33rd from the subject",
+                                  .claims = claims.data,
+                                  .allows_any_policy = true,
+                                  NO_POLICY});
+
+    replace(&claims, ",p0'", ",p32'");
+    expect_exchange(&(struct row){.name = "33 policies",
+                                  .claims = claims.data,
+                                  .allows_any_policy = true,
+                                  .result = EXCHANGE_TOO_LARGE,
+                                  .cause = "more than 32"});
+}
+END_TEST
+
+START_TEST(the_subject_and_the_session_policy_must_fit_into_a_session)
+{
     /* A subject may have 255 bytes, and a session policy 2048, but both together do not fit. */
-    buf_clear(&claims);
+    SCOPED_BUF claims = BUF_INIT;
+    SCOPED_BUF policy = BUF_INIT;
     buf_addf(&claims, "'sub':'%255s'", "x");
     buf_addf(&policy, "%2048s", "{}");
-    run_exchange(&(struct row){"the longest subject", .claims = claims.data});
-    run_exchange(&(struct row){"the longest policy", .session_policy = policy.data});
-    run_exchange(&(struct row){"both", claims.data, .session_policy = policy.data,
-                               .result = EXCHANGE_TOO_LARGE, .cause = "too long"});
+    expect_exchange(&(struct row){.name = "the longest subject", .claims = claims.data});
+    expect_exchange(&(struct row){.name = "the longest policy", .session_policy = policy.data});
+    expect_exchange(&(struct row){.name = "both",
+                                  .claims = claims.data,
+                                  .session_policy = policy.data,
+                                  .result = EXCHANGE_TOO_LARGE,
+                                  .cause = "too long"});
+
+    /* The subject grows to 256 bytes. */
     replace(&claims, "x", "xx");
-    run_exchange(&(struct row){"a longer subject", claims.data, INVALID("('sub')")});
+    expect_exchange(
+        &(struct row){.name = "a longer subject", .claims = claims.data, INVALID("('sub')")});
 }
 END_TEST
 
-START_TEST(who_signs_in_to_the_console)
+START_TEST(nobody_signs_in_before_the_configuration_of_the_issuer_is_fetched)
 {
-    static const struct row rows[] = {
-        {"a person", .display_name = "oidc:ann"},
-        {"an admin", "'groups':['readonly','operators']", .grants = "(admin)", .tools = "readonly"},
-        {"an admin without a policy", "'groups':'operators'", .grants = "(admin)", .tools = ""},
-        {"a workload's party", "'azp':'ci'", INVALID("('azp')")},
-        {"almost an admin", "'groups':['operators2','Operators'],'sub':'operators'", NO_POLICY},
-        {"a forgery", .signature = "forged", INVALID("does not match")},
-        {"no JSON Web Token", .header = "[]", INVALID("not a signed")},
-        {"expired", "'exp':1000", .result = EXCHANGE_EXPIRED, .cause = "expired"},
-        {"another nonce", "'nonce':'once more'", INVALID("its nonce")},
-        {"no nonce", .without = "'nonce'", INVALID("its nonce")},
-        {"a workload's audience", "'aud':'jobs'", INVALID("('aud')")},
-        {"a list of one audience", .claims = "'aud':['larder']"},
-        {"two audiences", "'aud':['larder','other']", INVALID("('azp')")},
-        {"two audiences and the party", .claims = "'aud':['larder','other'],'azp':'larder'"},
-
-        /* A claim that the token lacks comes from userinfo, which must be about the same
-         * subject. */
-        {"the claim from userinfo", "'groups':null",
-         .userinfo = "'sub':'ann','groups':'writeonly','email':'a@b'", .grants = "writeonly",
-         .display_name = "oidc:ann/a@b"},
-        {"the token's claim comes first", .userinfo = "'sub':'ann','groups':'operators'"},
-        {"userinfo of another person", .without = "'groups'",
-         .userinfo = "'sub':'anna','groups':'readonly'", REFUSED("another subject")},
-        {"userinfo of nobody", .without = "'groups'", .userinfo = "'groups':'readonly'",
-         REFUSED("another subject")},
-        {"no userinfo", "'sub':'job'", .without = "'groups'", NO_ISSUER("userinfo cannot be read")},
-
-        /* The issuer may refuse the code. */
-        {"a used code", .token_status = 400, REFUSED("HTTP 400")},
-        {"a wrong client secret", .token_status = 401, REFUSED("Check --oidc-client-id")},
-        {"a failing issuer", .token_status = 500, NO_ISSUER("HTTP 500")},
-    };
-
-    /* Nobody signs in before the issuer's configuration has been fetched. */
-    run_exchange(
-        &(struct row){"before the first fetch", .is_console = true, NO_ISSUER("is not known")});
+    expect_exchange(&(struct row){
+        .name = "before the first fetch", .is_console = true, NO_ISSUER("is not known")});
 
     tick_after(0); /* The background job fetches it. */
-    FOR_EACH (row, rows) {
-        struct row sign_in = *row;
-        sign_in.is_console = true;
-        run_exchange(&sign_in);
-    }
-
-    /* Without --oidc-admin, the group "operators" makes nobody an admin. */
-    config.oidc.admin = NULL;
-    run_exchange(&(struct row){"userinfo without --oidc-admin", .without = "'groups'",
-                               .is_console = true,
-                               .userinfo = "'sub':'ann','groups':['operators','readonly']"});
+    expect_exchange(&(struct row){.name = "after the first fetch", .is_console = true});
 }
 END_TEST
 
-START_TEST(how_the_client_authenticates)
+/* Lets the background job fetch the issuer's configuration, and then redeems a code. */
+static void sign_in_to_the_console(struct row row)
+{
+    tick_after(0);
+    row.is_console = true;
+    expect_exchange(&row);
+}
+
+/* The members of the group "operators" are admins. */
+START_TEST(the_console_accepts_only_a_valid_token_for_its_own_client_and_nonce)
+{
+    static const struct row rows[] = {
+        {.name = "a person", .display_name = "oidc:ann"},
+        {.name = "an admin",
+         .claims = "'groups':['readonly','operators']",
+         .grants = "(admin)",
+         .tools = "readonly"},
+        {.name = "an admin without a policy",
+         .claims = "'groups':'operators'",
+         .grants = "(admin)",
+         .tools = ""},
+        {.name = "a workload's party", .claims = "'azp':'ci'", INVALID("('azp')")},
+        {.name = "almost an admin",
+         .claims = "'groups':['operators2','Operators'],'sub':'operators'",
+         NO_POLICY},
+        {.name = "a forgery", .signature = "forged", INVALID("does not match")},
+        {.name = "no JSON Web Token", .header = "[]", INVALID("not a signed")},
+        {.name = "expired", .claims = "'exp':1000", .result = EXCHANGE_EXPIRED, .cause = "expired"},
+        {.name = "another nonce", .claims = "'nonce':'once more'", INVALID("its nonce")},
+        {.name = "no nonce", .without = "'nonce'", INVALID("its nonce")},
+        {.name = "a workload's audience", .claims = "'aud':'jobs'", INVALID("('aud')")},
+        {.name = "a list of one audience", .claims = "'aud':['larder']"},
+        {.name = "two audiences", .claims = "'aud':['larder','other']", INVALID("('azp')")},
+        {.name = "two audiences and the party",
+         .claims = "'aud':['larder','other'],'azp':'larder'"},
+    };
+
+    FOR_EACH (row, rows)
+        sign_in_to_the_console(*row);
+}
+END_TEST
+
+START_TEST(a_missing_claim_comes_from_userinfo_about_the_same_subject)
+{
+    static const struct row rows[] = {
+        {.name = "the claim from userinfo",
+         .claims = "'groups':null",
+         .userinfo = "'sub':'ann','groups':'writeonly','email':'a@b'",
+         .grants = "writeonly",
+         .display_name = "oidc:ann/a@b"},
+        {.name = "the token's claim comes first", .userinfo = "'sub':'ann','groups':'operators'"},
+        {.name = "userinfo of another person",
+         .without = "'groups'",
+         .userinfo = "'sub':'anna','groups':'readonly'",
+         REFUSED("another subject")},
+        {.name = "userinfo of nobody",
+         .without = "'groups'",
+         .userinfo = "'groups':'readonly'",
+         REFUSED("another subject")},
+        {.name = "no userinfo",
+         .claims = "'sub':'job'",
+         .without = "'groups'",
+         NO_ISSUER("userinfo cannot be read")},
+    };
+
+    FOR_EACH (row, rows)
+        sign_in_to_the_console(*row);
+}
+END_TEST
+
+START_TEST(a_sign_in_fails_if_the_issuer_refuses_the_code)
+{
+    static const struct row rows[] = {
+        {.name = "a used code", .token_status = 400, REFUSED("HTTP 400")},
+        {.name = "a wrong client secret", .token_status = 401, REFUSED("Check --oidc-client-id")},
+        {.name = "a failing issuer", .token_status = 500, NO_ISSUER("HTTP 500")},
+    };
+
+    FOR_EACH (row, rows)
+        sign_in_to_the_console(*row);
+}
+END_TEST
+
+START_TEST(nobody_is_an_admin_without_the_option_oidc_admin)
+{
+    tick_after(0); /* The background job fetches the issuer's configuration. */
+    config.oidc.admin = NULL;
+    expect_exchange(&(struct row){.name = "userinfo without --oidc-admin",
+                                  .without = "'groups'",
+                                  .is_console = true,
+                                  .userinfo = "'sub':'ann','groups':['operators','readonly']"});
+}
+END_TEST
+
+START_TEST(the_client_authenticates_with_a_method_that_the_issuer_supports)
 {
 #define FORM  "grant_type=authorization_code&code=c%26d&code_verifier=v&redirect_uri=uri"
 #define BASIC "\nAuthorization: Basic bGFyZGVyOmElMjZi" /* larder:a%26b */
     static const struct {
-        const char *name, *secret, *methods, *sent;
+        const char *name;
+        const char *secret;  /* The content of the file with the client secret. */
+        const char *methods; /* The methods of authentication that the issuer supports. */
+        const char *sent;    /* The expected form and Authorization header. */
     } rows[] = {
-        {"the default", "a&b\r\n", "", FORM BASIC},
-        {"both methods", "a&b", "'client_secret_post','client_secret_basic'", FORM BASIC},
-        {"only the form", "a&b", "'client_secret_post'",
-         FORM "&client_id=larder&client_secret=a%26b\n"},
-        {"a public client", NULL, "'none'", FORM "&client_id=larder\n"},
+        {.name = "the default", .secret = "a&b\r\n", .methods = "", .sent = FORM BASIC},
+        {.name = "both methods",
+         .secret = "a&b",
+         .methods = "'client_secret_post','client_secret_basic'",
+         .sent = FORM BASIC},
+        {.name = "only the form",
+         .secret = "a&b",
+         .methods = "'client_secret_post'",
+         .sent = FORM "&client_id=larder&client_secret=a%26b\n"},
+        {.name = "a public client",
+         .secret = NULL,
+         .methods = "'none'",
+         .sent = FORM "&client_id=larder\n"},
     };
 
     FOR_EACH (row, rows) {
@@ -611,13 +899,15 @@ START_TEST(how_the_client_authenticates)
         remote.auth_methods = row->methods;
         tick_after(DAY_MS); /* The master fetches the issuer's methods again. */
 
-        run_exchange(&(struct row){row->name, .is_console = true});
+        expect_exchange(&(struct row){.name = row->name, .is_console = true});
         assert_text(row->name, remote.redemption, row->sent);
     }
 }
 END_TEST
 
-START_TEST(how_long_keys_are_cached)
+#define ISSUER_IS_DOWN NULL
+
+START_TEST(keys_are_cached_for_five_minutes_or_for_a_day_during_an_outage)
 {
     /* Each step begins `after_ms` after the one before. The issuer then offers `key`, or is down if
      * that is NULL, and must be asked `fetches` times. The master fetches the keys every five
@@ -628,50 +918,117 @@ START_TEST(how_long_keys_are_cached)
         const char *key;
         unsigned after_ms, fetches;
     } steps[] = {
-        {{"down at the start", NO_ISSUER("HTTP 503")}, NULL, 0, 1},
-        {{"up again", .signature = "first"}, "first", 5000, 1},
-        {{"a new key, too soon", .signature = "next", INVALID("no key")}, "next", 4999, 0},
-        {{"a new key", .signature = "next"}, "next", 1, 1},
-        {{"the replaced key", .signature = "first", INVALID("no key")}, "next", 0, 0},
-        {{"withdrawn, but cached", .signature = "next"}, "last", 5 * MINUTE_MS - 1000, 0},
-        {{"withdrawn", .signature = "next", INVALID("no key")}, "last", 1000, 1},
-        {{"an outage", .signature = "last"}, NULL, 5 * MINUTE_MS, 1},
-        {{"the next attempt", .signature = "last"}, NULL, 5000, 1},
-        {{"almost a day", .signature = "last"}, NULL, DAY_MS - 5 * MINUTE_MS - 5001, 1},
-        {{"a day", .signature = "last", NO_ISSUER("HTTP 503")}, NULL, 1, 0},
-        {{"the end of the outage", .signature = "last"}, "last", 5000, 1},
-        {{"all keys withdrawn", .signature = "last", NO_ISSUER("no key")}, "", 5 * MINUTE_MS, 1},
+        {.exchange = {.name = "down at the start", NO_ISSUER("HTTP 503")},
+         .key = ISSUER_IS_DOWN,
+         .after_ms = 0,
+         .fetches = 1},
+        {.exchange = {.name = "up again", .signature = "first"},
+         .key = "first",
+         .after_ms = 5000,
+         .fetches = 1},
+        {.exchange = {.name = "a new key, too soon", .signature = "next", INVALID("no key")},
+         .key = "next",
+         .after_ms = 4999,
+         .fetches = 0},
+        {.exchange = {.name = "a new key", .signature = "next"},
+         .key = "next",
+         .after_ms = 1,
+         .fetches = 1},
+        {.exchange = {.name = "the replaced key", .signature = "first", INVALID("no key")},
+         .key = "next",
+         .after_ms = 0,
+         .fetches = 0},
+        {.exchange = {.name = "withdrawn, but cached", .signature = "next"},
+         .key = "last",
+         .after_ms = 5 * MINUTE_MS - 1000,
+         .fetches = 0},
+        {.exchange = {.name = "withdrawn", .signature = "next", INVALID("no key")},
+         .key = "last",
+         .after_ms = 1000,
+         .fetches = 1},
+        {.exchange = {.name = "an outage", .signature = "last"},
+         .key = ISSUER_IS_DOWN,
+         .after_ms = 5 * MINUTE_MS,
+         .fetches = 1},
+        {.exchange = {.name = "the next attempt", .signature = "last"},
+         .key = ISSUER_IS_DOWN,
+         .after_ms = 5000,
+         .fetches = 1},
+        {.exchange = {.name = "almost a day", .signature = "last"},
+         .key = ISSUER_IS_DOWN,
+         .after_ms = DAY_MS - 5 * MINUTE_MS - 5001,
+         .fetches = 1},
+        {.exchange = {.name = "a day", .signature = "last", NO_ISSUER("HTTP 503")},
+         .key = ISSUER_IS_DOWN,
+         .after_ms = 1,
+         .fetches = 0},
+        {.exchange = {.name = "the end of the outage", .signature = "last"},
+         .key = "last",
+         .after_ms = 5000,
+         .fetches = 1},
+        {.exchange = {.name = "all keys withdrawn", .signature = "last", NO_ISSUER("no key")},
+         .key = "",
+         .after_ms = 5 * MINUTE_MS,
+         .fetches = 1},
     };
 
     FOR_EACH (row, steps) {
         remote.key = row->key;
-        remote.is_down = !row->key;
+        remote.is_down = row->key == ISSUER_IS_DOWN;
         remote.fetches = 0;
         tick_after(row->after_ms);
-        run_exchange(&row->exchange);
+        expect_exchange(&row->exchange);
         ck_assert_msg(remote.fetches == row->fetches, "%s", row->exchange.name);
     }
+}
+END_TEST
 
-    /* While the thread pool is full, tokens and codes are refused. */
+START_TEST(tokens_and_codes_are_refused_while_the_thread_pool_is_full)
+{
+    /* The issuer has withdrawn all keys, so a token needs the pool to fetch them again. */
+    remote.key = "";
+    tick_after(0); /* The background job fetches the issuer's configuration. */
     fake_pool.full = true;
-    run_exchange(&(struct row){"a flood of tokens", NO_ISSUER("too many tokens")});
-    run_exchange(
-        &(struct row){"a flood of codes", .is_console = true, NO_ISSUER("too many sign-ins")});
+    expect_exchange(&(struct row){.name = "a flood of tokens", NO_ISSUER("too many tokens")});
+    expect_exchange(&(struct row){
+        .name = "a flood of codes", .is_console = true, NO_ISSUER("too many sign-ins")});
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {which_tokens_are_valid,
-                                  what_a_token_is_granted,
-                                  who_gets_a_role,
-                                  each_issuer_has_its_own_keys_and_grants,
-                                  the_limits_of_a_session,
-                                  who_signs_in_to_the_console,
-                                  how_the_client_authenticates,
-                                  how_long_keys_are_cached,
-                                  NULL};
-    Suite *suite = suite_create("exchange");
-    tcase_add_checked_fixture(suite_case(suite, "exchange", tests), setup, teardown);
+    const TTest *const tests[] = {
+        a_token_needs_a_signature_from_a_key_of_the_issuer,
+        the_header_must_name_a_supported_algorithm_and_type,
+        the_issuer_must_match_exactly,
+        the_audience_or_the_authorized_party_must_be_configured,
+        the_subject_must_be_a_text_without_a_nul,
+        a_token_is_valid_only_between_its_start_and_its_expiry,
+        a_group_grants_the_listed_policy_of_the_same_name,
+        a_claim_may_name_any_policy_if_that_is_allowed_but_is_never_a_pattern,
+        a_subject_that_matches_exactly_has_policies_of_its_own,
+        the_name_of_the_claim_may_be_a_path,
+        a_session_policy_alone_grants_nothing,
+        the_display_name_is_escaped,
+        a_group_with_a_path_names_a_policy_only_at_the_top_level,
+        an_exchange_is_refused_while_policies_may_be_missing,
+        an_exchange_waits_ten_seconds_for_the_sign_in_secret,
+        a_waiting_exchange_succeeds_once_the_sign_in_secret_exists,
+        only_the_client_of_a_role_gets_its_policies,
+        a_role_is_refused_if_one_of_its_policies_is_missing,
+        each_issuer_has_its_own_keys_and_grants,
+        a_session_has_at_most_32_policies,
+        the_subject_and_the_session_policy_must_fit_into_a_session,
+        nobody_signs_in_before_the_configuration_of_the_issuer_is_fetched,
+        the_console_accepts_only_a_valid_token_for_its_own_client_and_nonce,
+        a_missing_claim_comes_from_userinfo_about_the_same_subject,
+        a_sign_in_fails_if_the_issuer_refuses_the_code,
+        nobody_is_an_admin_without_the_option_oidc_admin,
+        the_client_authenticates_with_a_method_that_the_issuer_supports,
+        keys_are_cached_for_five_minutes_or_for_a_day_during_an_outage,
+        tokens_and_codes_are_refused_while_the_thread_pool_is_full,
+        NULL};
+    Suite *suite = suite_create("master_exchange");
+    tcase_add_checked_fixture(suite_case(suite, "master_exchange", tests), setup, teardown);
     return suite_run(suite);
 }

@@ -27,16 +27,17 @@
 #include "master/shards/map/shards.h"
 #include "tests/flow/fakes/fake_loop.h"
 #include "tests/flow/fakes/fake_master.h"
+#include "tests/unit/rows.h"
 
 #define NOW_MS UINT64_C(1798761600000) /* midnight */
 #define DAY_MS UINT64_C(86400000)
 
-enum { ITEMS_MAX = 6, PROPERTIES_REVISION = 77, SINCE_1970 = NOW_MS / DAY_MS };
+enum { ITEMS_MAX = 6, PROPERTIES_REVISION = 77, DAYS_SINCE_1970 = NOW_MS / DAY_MS };
 
 /* An entry of the bucket "b". The versions of a key are listed newest first. */
 struct item {
     const char *name;
-    unsigned age; /* in days */
+    unsigned days_old;
     enum { OBJECT, MARKER, UPLOAD, PART } kind;
     uint64_t size;
     bool tagged;
@@ -46,6 +47,7 @@ struct item {
     enum status refusal; /* The item's deletion fails with this status. */
 };
 
+/* A reason why the master must not delete. */
 enum obstacle {
     NONE,
     FOLLOWER,
@@ -65,7 +67,7 @@ static const struct row {
     bool by_tag;           /* The rule selects only the items that are `tagged`. */
     bool lists_only_names; /* A listing with metadata fails, so the job looks up each item. */
     enum obstacle obstacle;
-    enum obstacle later; /* This arises with the first deletion or check of an upload. */
+    enum obstacle later_obstacle; /* This arises with the first deletion or check of an upload. */
     unsigned failed, locked, protected_objects; /* The expected counts of the lifecycle job. */
 } * row;
 
@@ -76,9 +78,14 @@ static struct lifecycle_counts counts;
 static struct key keys[ITEMS_MAX];
 static unsigned removed, logged;
 
+static bool is_upload_or_part(const struct item *item)
+{
+    return item->kind == UPLOAD || item->kind == PART;
+}
+
 static uint64_t time_of(size_t i)
 {
-    return NOW_MS - row->items[i].age * DAY_MS;
+    return NOW_MS - row->items[i].days_old * DAY_MS;
 }
 
 static uint64_t generation_of(size_t i)
@@ -95,11 +102,12 @@ static struct version_id version_of(size_t i)
 /* Returns ITEMS_MAX if there is no such item. */
 static size_t find_item(const char *key, struct version_id id)
 {
-    size_t i = 0;
-    while (i < ITEMS_MAX &&
-           (strcmp(keys[i].bytes, key) != 0 || (id.kind && !version_id_equal(id, version_of(i)))))
-        i++;
-    return i;
+    for (size_t i = 0; i < ITEMS_MAX; i++) {
+        bool key_matches = !strcmp(keys[i].bytes, key);
+        if (key_matches && (id.kind == VERSION_NONE || version_id_equal(id, version_of(i))))
+            return i;
+    }
+    return ITEMS_MAX;
 }
 
 /* --- The master's state --- */
@@ -152,7 +160,8 @@ bool shards_is_here(struct shards *shards UNUSED, const struct key *key UNUSED)
 const struct bucket_settings *bucket_settings_of(const struct master *master UNUSED,
                                                  const char *path, size_t len)
 {
-    ck_assert(len == 3 && !memcmp(path, "/b/", len));
+    ck_assert(len == 3);
+    ck_assert(!memcmp(path, "/b/", len));
     settings.unknown = obstacle == UNKNOWN_SETTINGS;
     settings.number = obstacle == NEW_RULES ? 2 : 1;
     return &settings;
@@ -186,9 +195,10 @@ void catalog_start(struct catalog *page, struct worker *worker UNUSED,
     for (size_t i = 0; i < ITEMS_MAX && !page->next.len; i++) {
         SCOPED_BUF position = BUF_INIT;
         buf_addf(&position, "%s %zu", keys[i].bytes, i);
-        if (strncmp(keys[i].bytes, page->prefix.data, page->prefix.len) != 0 ||
-            strcmp(position.data, buf_text(&page->start)) < 0 ||
-            (row->items[i].kind >= UPLOAD && !page->internal))
+        bool has_prefix = !strncmp(keys[i].bytes, page->prefix.data, page->prefix.len);
+        bool is_before_start = strcmp(position.data, buf_text(&page->start)) < 0;
+        bool is_hidden = is_upload_or_part(&row->items[i]) && !page->internal;
+        if (!has_prefix || is_before_start || is_hidden)
             continue;
         if (page->count < page_size)
             entries[page->count++] = entry_for(i, page->names_only);
@@ -229,7 +239,7 @@ void stored_find_eager(struct worker *worker UNUSED, struct stored *object,
 {
     size_t i = find_item(object->key.bytes, object->version);
     const struct item *item = &row->items[i];
-    object->rec.generation = generation_of(i) + item->replaced;
+    object->rec.generation = item->replaced ? generation_of(i) + 1 : generation_of(i);
     object->meta = (struct meta){.stored_size = item->size,
                                  .time_ms = time_of(i),
                                  .headers = item->tagged ? PROPERTY_TAGS ": temp=yes\n" : ""};
@@ -240,7 +250,8 @@ void stored_check_eager(struct worker *worker UNUSED, const struct key *key,
                         void (*found)(void *arg, enum status st), void *arg)
 {
     size_t i = find_item(key->bytes, (struct version_id){0});
-    obstacle = row->later ? row->later : obstacle;
+    if (row->later_obstacle != NONE)
+        obstacle = row->later_obstacle;
     found(arg, i < ITEMS_MAX ? row->items[i].lookup_error : ST_NOT_FOUND);
 }
 
@@ -281,14 +292,20 @@ static const char *check_role(const struct edit_operation *op, size_t i)
         ck_assert(seen->newer[n].kind == VERSION_OBJECT &&
                   seen->newer[n].generation > seen->generation);
     ck_assert_int_eq(op->version.kind != VERSION_NONE, seen->noncurrent + seen->alone);
-    return seen->noncurrent ? "noncurrent" : seen->alone ? "marker" : "current";
+
+    if (seen->noncurrent)
+        return "noncurrent";
+    return seen->alone ? "marker" : "current";
 }
 
 enum status edit_submit_eager(struct worker *worker UNUSED, const struct key *key,
                               const struct edit_flow *flow, const struct edit_operation *op)
 {
     size_t i = find_item(key->bytes, op->version);
-    ck_assert(flow == &delete_flow && op->exclusive && op->is_expiry && !op->bypass_governance);
+    ck_assert(flow == &delete_flow);
+    ck_assert(op->exclusive);
+    ck_assert(op->is_expiry);
+    ck_assert(!op->bypass_governance);
     const char *role = check_role(op, i);
 
     /* Like the real edit, this refuses to delete a marker whose older versions are on the next
@@ -301,7 +318,8 @@ enum status edit_submit_eager(struct worker *worker UNUSED, const struct key *ke
     removed++;
     if (row->items[i].kind == UPLOAD)
         keys[i].bytes[1] = 0; /* Listings and lookups no longer find the upload. */
-    obstacle = row->later ? row->later : obstacle;
+    if (row->later_obstacle != NONE)
+        obstacle = row->later_obstacle;
     return ST_OK;
 }
 
@@ -329,9 +347,12 @@ static void name_item(size_t i)
 {
     const struct item *item = &row->items[i];
     SCOPED_BUF name = BUF_INIT;
-    buf_adds(&name, item->kind == PART ? NAMES_PARTS : item->kind == UPLOAD ? NAMES_UPLOADS : "");
+    if (item->kind == PART)
+        buf_adds(&name, NAMES_PARTS);
+    else if (item->kind == UPLOAD)
+        buf_adds(&name, NAMES_UPLOADS);
     buf_addf(&name, "/b/%s", item->name);
-    if (item->kind >= UPLOAD)
+    if (is_upload_or_part(item))
         buf_addf(&name, "\1%012" PRIx64 "%020d", time_of(i), 0);
     if (item->kind == PART)
         buf_addf(&name, "/%05zu", i + 1);
@@ -343,7 +364,8 @@ static struct lifecycle *new_rules(void)
     const char *tag = "<Tag><Key>temp</Key><Value>yes</Value></Tag>";
     struct lifecycle *rules = calloc(1, sizeof *rules + sizeof *rules->rules);
     struct lifecycle_rule *rule = &rules->rules[rules->count++];
-    ck_assert(!row->by_tag || !xml_parse(&rules->document, tag, strlen(tag)));
+    if (row->by_tag)
+        ck_assert(!xml_parse(&rules->document, tag, strlen(tag)));
     *rule = row->rule;
     rule->enabled = true;
     rule->tags = rules->document;
@@ -358,15 +380,17 @@ static void check_outcome(void)
 {
     ck_assert_msg(!strcmp(trace, row->deleted), "%s, in pages of %zu: %s", row->name, page_size,
                   trace);
-    ck_assert_msg(counts.failed == row->failed && counts.locked == row->locked &&
-                      counts.protected_objects == row->protected_objects && logged == removed,
-                  "%s", row->name);
+    ck_row(counts.failed == row->failed);
+    ck_row(counts.locked == row->locked);
+    ck_row(counts.protected_objects == row->protected_objects);
+    ck_row(logged == removed); /* Each deletion is in the access log. */
     trace[0] = 0;
 }
 
 /* The first scan for abandoned uploads has ended before the lifecycle job starts. */
-static void run_jobs(size_t entries_per_page)
+static void run_jobs_and_check(const struct row *given, size_t entries_per_page)
 {
+    row = given;
     static struct buckets table;
     struct lifecycle *rules = new_rules();
     page_size = entries_per_page;
@@ -375,20 +399,32 @@ static void run_jobs(size_t entries_per_page)
     memset(keys, 0, sizeof keys);
     for (size_t i = 0; i < ITEMS_MAX && row->items[i].name; i++)
         name_item(i);
+
     settings = (struct bucket_settings){.bucket = "b", .parsed[SETTING_LIFECYCLE] = rules};
     table.list = calloc(1, sizeof(struct bucket_list) + sizeof(void *));
     table.list->entries[table.list->count++] = &settings;
     fake_master.buckets = &table;
+
     fake_master.expiry = expiry_new(&fake_worker);
     time_passes(1000);
     struct lifecycle_job *job = lifecycle_job_new(&fake_worker);
     time_passes(5000);
+
     check_outcome();
+
     lifecycle_job_free(job);
     expiry_free(fake_master.expiry);
     free(table.list);
     xml_free(rules->document);
     free(rules);
+}
+
+/* The outcome must not depend on how many entries a page of the listing has. */
+static void check_with_each_page_size(const struct row *given)
+{
+    static const size_t page_sizes[] = {ITEMS_MAX, 2, 1};
+    FOR_EACH (size, page_sizes)
+        run_jobs_and_check(given, *size);
 }
 
 static void setup(void)
@@ -398,206 +434,316 @@ static void setup(void)
     fake_config.s3 = ":9000";
     fake_config.lifecycle_day_ms = DAY_MS;
     fake_config.abandon_after_ms = 7 * DAY_MS;
-    fake_master.cluster = (struct cluster *)&obstacle;
+    fake_master.cluster = (struct cluster *)&obstacle; /* Any pointer will do. */
     fake_master.may_write = may_write;
 }
 
 /* --- Tests --- */
 
-START_TEST(versions_expire_by_the_rule)
+START_TEST(a_current_version_expires_by_age_or_by_date)
 {
     static const struct row rows[] = {
-        {"days",
-         {.days = 2},
-         {{"a", .age = 2}, {"b", .age = 3}, {"b", .age = 9}},
+        {.name = "days",
+         .rule = {.days = 2},
+         .items = {{.name = "a", .days_old = 2},
+                   {.name = "b", .days_old = 3},
+                   {.name = "b", .days_old = 9}},
          .deleted = "current:1 "},
-        {"no versioning",
-         {.days = 2},
-         {{"a", 3, .first_generation = true}},
+        {.name = "no versioning",
+         .rule = {.days = 2},
+         .items = {{.name = "a", .days_old = 3, .first_generation = true}},
          .deleted = "current:0 "},
-        {"the date has come", {.date_ms = NOW_MS}, {{"a", .age = 0}}, .deleted = "current:0 "},
-        {"the date is ahead", {.date_ms = NOW_MS + 1}, {{"a", .age = 9}}, .deleted = ""},
-        {"stored under an unset clock", {.days = 1}, {{"a", .age = SINCE_1970 - 1}}, .deleted = ""},
-        {"prefix",
-         {.days = 1, .prefix = "ab"},
-         {{"a", .age = 9}, {"ab", .age = 9}, {"abc", .age = 9}, {"b", .age = 9}},
+        {.name = "the date has come",
+         .rule = {.date_ms = NOW_MS},
+         .items = {{.name = "a", .days_old = 0}},
+         .deleted = "current:0 "},
+        {.name = "the date is ahead",
+         .rule = {.date_ms = NOW_MS + 1},
+         .items = {{.name = "a", .days_old = 9}},
+         .deleted = ""},
+        {.name = "stored under an unset clock",
+         .rule = {.days = 1},
+         .items = {{.name = "a", .days_old = DAYS_SINCE_1970 - 1}},
+         .deleted = ""},
+    };
+
+    FOR_EACH (given, rows)
+        check_with_each_page_size(given);
+}
+END_TEST
+
+START_TEST(a_rule_selects_objects_by_prefix_size_and_tag)
+{
+    static const struct row rows[] = {
+        {.name = "prefix",
+         .rule = {.days = 1, .prefix = "ab"},
+         .items = {{.name = "a", .days_old = 9},
+                   {.name = "ab", .days_old = 9},
+                   {.name = "abc", .days_old = 9},
+                   {.name = "b", .days_old = 9}},
          .deleted = "current:1 current:2 "},
-        {"size",
-         {.days = 1, .size_max = 5},
-         {{"a", 9, .size = 6}, {"b", 9, .size = 5}},
+        {.name = "size",
+         .rule = {.days = 1, .size_max = 5},
+         .items = {{.name = "a", .days_old = 9, .size = 6},
+                   {.name = "b", .days_old = 9, .size = 5}},
          .deleted = "current:1 "},
-        {"tag",
-         {.days = 1},
-         {{"a", .age = 9}, {"b", 9, .tagged = true}},
-         "current:1 ",
+        {.name = "tag",
+         .rule = {.days = 1},
+         .items = {{.name = "a", .days_old = 9}, {.name = "b", .days_old = 9, .tagged = true}},
+         .deleted = "current:1 ",
          .by_tag = true},
-        {"each version has its own tags",
-         {.noncurrent_days = 1},
-         {{"a", 9, .tagged = true},
-          {"a", 9, .tagged = true},
-          {"a", .age = 9},
-          {"a", 9, MARKER, .tagged = true},
-          {"a", 9, .tagged = true}},
-         "noncurrent:1 noncurrent:4 ",
+        {.name = "each version has its own tags",
+         .rule = {.noncurrent_days = 1},
+         .items = {{.name = "a", .days_old = 9, .tagged = true},
+                   {.name = "a", .days_old = 9, .tagged = true},
+                   {.name = "a", .days_old = 9},
+                   {.name = "a", .days_old = 9, .kind = MARKER, .tagged = true},
+                   {.name = "a", .days_old = 9, .tagged = true}},
+         .deleted = "noncurrent:1 noncurrent:4 ",
          .by_tag = true},
-        {"unreadable tags",
-         {.days = 1},
-         {{"a", 9, .tagged = true, .lookup_error = ST_IO}},
-         "",
+        {.name = "unreadable tags",
+         .rule = {.days = 1},
+         .items = {{.name = "a", .days_old = 9, .tagged = true, .lookup_error = ST_IO}},
+         .deleted = "",
          .by_tag = true,
          .failed = 1},
-        {"overwritten before the lookup",
-         {.days = 1},
-         {{"a", 9, .tagged = true, .replaced = true}},
-         "",
+        {.name = "overwritten before the lookup",
+         .rule = {.days = 1},
+         .items = {{.name = "a", .days_old = 9, .tagged = true, .replaced = true}},
+         .deleted = "",
          .by_tag = true},
-        {"a listing without metadata",
-         {.days = 2, .size_max = 5},
-         {{"a", 9, .lookup_error = ST_IO}, {"b", 9, .size = 6}, {"c", .age = 1}, {"d", .age = 9}},
-         "current:3 ",
+        {.name = "a listing without metadata",
+         .rule = {.days = 2, .size_max = 5},
+         .items = {{.name = "a", .days_old = 9, .lookup_error = ST_IO},
+                   {.name = "b", .days_old = 9, .size = 6},
+                   {.name = "c", .days_old = 1},
+                   {.name = "d", .days_old = 9}},
+         .deleted = "current:3 ",
          .lists_only_names = true,
          .failed = 1},
+    };
 
-        {"a version ages from its successor",
-         {.noncurrent_days = 2},
-         {{"a", .age = 2}, {"a", .age = 3}, {"a", .age = 9}},
+    FOR_EACH (given, rows)
+        check_with_each_page_size(given);
+}
+END_TEST
+
+START_TEST(noncurrent_versions_expire_by_age_or_by_number)
+{
+    static const struct row rows[] = {
+        {.name = "a version ages from its successor",
+         .rule = {.noncurrent_days = 2},
+         .items = {{.name = "a", .days_old = 2},
+                   {.name = "a", .days_old = 3},
+                   {.name = "a", .days_old = 9}},
          .deleted = "noncurrent:2 "},
-        {"a marker is a successor",
-         {.noncurrent_days = 2},
-         {{"a", 3, .kind = MARKER}, {"a", .age = 9}, {"b", 2, .kind = MARKER}, {"b", .age = 9}},
+        {.name = "a marker is a successor",
+         .rule = {.noncurrent_days = 2},
+         .items = {{.name = "a", .days_old = 3, .kind = MARKER},
+                   {.name = "a", .days_old = 9},
+                   {.name = "b", .days_old = 2, .kind = MARKER},
+                   {.name = "b", .days_old = 9}},
          .deleted = "noncurrent:1 "},
-        {"the successor's age is unknown",
-         {.noncurrent_days = 2},
-         {{"a", 9, .lookup_error = ST_IO}, {"a", .age = 9}, {"a", .age = 9}},
-         "noncurrent:2 ",
+        {.name = "the successor's age is unknown",
+         .rule = {.noncurrent_days = 2},
+         .items = {{.name = "a", .days_old = 9, .lookup_error = ST_IO},
+                   {.name = "a", .days_old = 9},
+                   {.name = "a", .days_old = 9}},
+         .deleted = "noncurrent:2 ",
          .lists_only_names = true,
          .failed = 1},
-        {"markers do not count as kept",
-         {.noncurrent_kept = 2},
-         {{"a", .age = 0},
-          {"a", .age = 0},
-          {"a", .kind = MARKER},
-          {"a", .age = 0},
-          {"a", .age = 0},
-          {"a", .kind = MARKER}},
+        {.name = "markers do not count as kept",
+         .rule = {.noncurrent_kept = 2},
+         .items = {{.name = "a", .days_old = 0},
+                   {.name = "a", .days_old = 0},
+                   {.name = "a", .kind = MARKER},
+                   {.name = "a", .days_old = 0},
+                   {.name = "a", .days_old = 0},
+                   {.name = "a", .kind = MARKER}},
          .deleted = "noncurrent:4 noncurrent:5 "},
-        {"unreadable versions do not count as kept",
-         {.noncurrent_kept = 1},
-         {{"a", .age = 0}, {"a", .lookup_error = ST_IO}, {"a", .age = 0}, {"a", .age = 0}},
-         "noncurrent:3 ",
+        {.name = "unreadable versions do not count as kept",
+         .rule = {.noncurrent_kept = 1},
+         .items = {{.name = "a", .days_old = 0},
+                   {.name = "a", .lookup_error = ST_IO},
+                   {.name = "a", .days_old = 0},
+                   {.name = "a", .days_old = 0}},
+         .deleted = "noncurrent:3 ",
          .lists_only_names = true,
          .failed = 1},
-        {"each key keeps its own",
-         {.noncurrent_kept = 1},
-         {{"a", .age = 0}, {"a", .age = 0}, {"ab", .age = 0}, {"ab", .age = 0}, {"ab", .age = 0}},
+        {.name = "each key keeps its own",
+         .rule = {.noncurrent_kept = 1},
+         .items = {{.name = "a", .days_old = 0},
+                   {.name = "a", .days_old = 0},
+                   {.name = "ab", .days_old = 0},
+                   {.name = "ab", .days_old = 0},
+                   {.name = "ab", .days_old = 0}},
          .deleted = "noncurrent:4 "},
-        {"only a lone marker goes",
-         {.removes_markers = true},
-         {{"a", .kind = MARKER}, {"a", .age = 9}, {"b", .kind = MARKER}, {"c", .age = 9}},
-         .deleted = "marker:2 "},
+    };
 
-        {"locked",
-         {.noncurrent_days = 1},
-         {{"a", .age = 9}, {"a", 9, .refusal = ST_OBJECT_LOCKED}, {"a", .age = 9}},
-         "noncurrent:2 ",
+    FOR_EACH (given, rows)
+        check_with_each_page_size(given);
+}
+END_TEST
+
+START_TEST(a_delete_marker_is_removed_only_if_it_is_the_last_version)
+{
+    static const struct row rows[] = {
+        {.name = "only a lone marker goes",
+         .rule = {.removes_markers = true},
+         .items = {{.name = "a", .kind = MARKER},
+                   {.name = "a", .days_old = 9},
+                   {.name = "b", .kind = MARKER},
+                   {.name = "c", .days_old = 9}},
+         .deleted = "marker:2 "},
+    };
+
+    FOR_EACH (given, rows)
+        check_with_each_page_size(given);
+}
+END_TEST
+
+/* Of the other refusals, only ST_PROTECTED and ST_IO are counted. */
+START_TEST(refused_deletions_are_counted_by_their_cause)
+{
+    static const struct row rows[] = {
+        {.name = "locked",
+         .rule = {.noncurrent_days = 1},
+         .items = {{.name = "a", .days_old = 9},
+                   {.name = "a", .days_old = 9, .refusal = ST_OBJECT_LOCKED},
+                   {.name = "a", .days_old = 9}},
+         .deleted = "noncurrent:2 ",
          .locked = 1},
-        {"other refusals",
-         {.days = 1},
-         {{"a", 9, .refusal = ST_PROTECTED},
-          {"b", 9, .refusal = ST_IO},
-          {"c", 9, .refusal = ST_CONDITION},
-          {"d", 9, .refusal = ST_NOT_FOUND},
-          {"e", 9, .refusal = ST_CONFLICT},
-          {"f", 9, .refusal = ST_WRONG_SHARD}},
-         "",
+        {.name = "other refusals",
+         .rule = {.days = 1},
+         .items = {{.name = "a", .days_old = 9, .refusal = ST_PROTECTED},
+                   {.name = "b", .days_old = 9, .refusal = ST_IO},
+                   {.name = "c", .days_old = 9, .refusal = ST_CONDITION},
+                   {.name = "d", .days_old = 9, .refusal = ST_NOT_FOUND},
+                   {.name = "e", .days_old = 9, .refusal = ST_CONFLICT},
+                   {.name = "f", .days_old = 9, .refusal = ST_WRONG_SHARD}},
+         .deleted = "",
          .failed = 1,
          .protected_objects = 1},
     };
-    for (row = rows; row < rows + sizeof rows / sizeof *rows; row++) {
-        run_jobs(ITEMS_MAX);
-        run_jobs(2);
-        run_jobs(1);
-    }
+
+    FOR_EACH (given, rows)
+        check_with_each_page_size(given);
 }
 END_TEST
 
-START_TEST(uploads_end_by_the_rule_or_after_a_week)
+START_TEST(an_upload_ends_only_by_a_rule_for_uploads_that_matches_its_name)
 {
     static const struct row rows[] = {
-        {"a rule",
-         {.upload_days = 2, .prefix = "a"},
-         {{"ab", 3, .kind = PART},
-          {"a", 2, .kind = UPLOAD},
-          {"ab", 3, .kind = UPLOAD},
-          {"b", 3, .kind = UPLOAD},
-          {"a", .age = 9}},
+        {.name = "a rule",
+         .rule = {.upload_days = 2, .prefix = "a"},
+         .items = {{.name = "ab", .days_old = 3, .kind = PART},
+                   {.name = "a", .days_old = 2, .kind = UPLOAD},
+                   {.name = "ab", .days_old = 3, .kind = UPLOAD},
+                   {.name = "b", .days_old = 3, .kind = UPLOAD},
+                   {.name = "a", .days_old = 9}},
          .deleted = "upload:2 part:0 "},
-        {"the ID is no part of the name",
-         {.upload_days = 1, .prefix = "a\1"},
-         {{"a", 3, .kind = UPLOAD}},
+        {.name = "the ID is no part of the name",
+         .rule = {.upload_days = 1, .prefix = "a\1"},
+         .items = {{.name = "a", .days_old = 3, .kind = UPLOAD}},
          .deleted = ""},
-        {"a rule for objects", {.days = 1}, {{"a", 3, .kind = UPLOAD}}, .deleted = ""},
-        {"abandoned",
-         .items = {{"a", 7, .kind = PART},
-                   {"b", 8, .kind = PART},
-                   {"b", 8, .kind = PART},
-                   {"a", 7, .kind = UPLOAD},
-                   {"b", 8, .kind = UPLOAD}},
-         "part:1 part:2 upload:4 "},
-        /* The uploads of "a" and "c" have ended, so their parts are removed whatever their age. */
-        {"ended",
-         .items =
-             {{"a", .kind = PART}, {"b", .kind = PART}, {"c", .kind = PART}, {"b", .kind = UPLOAD}},
-         "part:0 part:2 "},
-        {"the marker cannot be checked",
-         .items = {{"a", .kind = PART},
-                   {"a", .kind = UPLOAD, .lookup_error = ST_SHARD_UNAVAILABLE}},
-         ""},
-        {"a failover during the check", .items = {{"a", .kind = PART}}, "", .later = FOLLOWER},
+        {.name = "a rule for objects",
+         .rule = {.days = 1},
+         .items = {{.name = "a", .days_old = 3, .kind = UPLOAD}},
+         .deleted = ""},
     };
 
-    /* The outcome does not depend on the size of a page. */
-    for (row = rows; row < rows + sizeof rows / sizeof *rows; row++) {
-        run_jobs(ITEMS_MAX);
-        run_jobs(1);
-    }
+    FOR_EACH (given, rows)
+        check_with_each_page_size(given);
 }
 END_TEST
 
-/* A rule and its items: an abandoned upload, a current version, and two expired noncurrent
- * versions. */
-#define OVERDUE                                                                                    \
-    {.noncurrent_days = 1},                                                                        \
-    {                                                                                              \
-        {"a", 9, .kind = UPLOAD}, {"a", .age = 9}, {"a", .age = 9},                                \
-        {                                                                                          \
-            "a", .age = 9                                                                          \
-        }                                                                                          \
-    }
+START_TEST(abandoned_uploads_and_leftover_parts_are_removed_without_a_rule)
+{
+    static const struct row rows[] = {
+        {.name = "abandoned",
+         .items = {{.name = "a", .days_old = 7, .kind = PART},
+                   {.name = "b", .days_old = 8, .kind = PART},
+                   {.name = "b", .days_old = 8, .kind = PART},
+                   {.name = "a", .days_old = 7, .kind = UPLOAD},
+                   {.name = "b", .days_old = 8, .kind = UPLOAD}},
+         .deleted = "part:1 part:2 upload:4 "},
+        /* The uploads of "a" and "c" have ended, so their parts are removed whatever their age. */
+        {.name = "ended",
+         .items = {{.name = "a", .kind = PART},
+                   {.name = "b", .kind = PART},
+                   {.name = "c", .kind = PART},
+                   {.name = "b", .kind = UPLOAD}},
+         .deleted = "part:0 part:2 "},
+        {.name = "the marker cannot be checked",
+         .items = {{.name = "a", .kind = PART},
+                   {.name = "a", .kind = UPLOAD, .lookup_error = ST_SHARD_UNAVAILABLE}},
+         .deleted = ""},
+        {.name = "a failover during the check",
+         .items = {{.name = "a", .kind = PART}},
+         .deleted = "",
+         .later_obstacle = FOLLOWER},
+    };
+
+    FOR_EACH (given, rows)
+        check_with_each_page_size(given);
+}
+END_TEST
 
 START_TEST(a_master_that_may_be_outdated_deletes_nothing)
 {
-    static const struct row rows[] = {
-        {"the leader", OVERDUE, "upload:0 noncurrent:2 noncurrent:3 ", .obstacle = NONE},
-        {"a follower", OVERDUE, "", .obstacle = FOLLOWER},
-        {"a restored index", OVERDUE, "", .obstacle = RESTORED},
-        {"a shard that no volume has accepted", OVERDUE, "", .obstacle = UNACCEPTED_SHARD},
-        {"the key is moving", OVERDUE, "", .obstacle = OTHER_SHARD},
-        {"unknown settings", OVERDUE, "upload:0 ", .obstacle = UNKNOWN_SETTINGS},
-        {"a failover during the batch", OVERDUE, "upload:0 noncurrent:2 ", .later = FOLLOWER},
-        {"new rules during the batch", OVERDUE, "upload:0 noncurrent:2 ", .later = NEW_RULES},
+    static const struct row overdue = {
+        .rule = {.noncurrent_days = 1},
+        .items = {
+            {.name = "a", .days_old = 9, .kind = UPLOAD}, /* 0: an abandoned upload */
+            {.name = "a", .days_old = 9},                 /* 1: the current version */
+            {.name = "a", .days_old = 9},                 /* 2: an expired noncurrent version */
+            {.name = "a", .days_old = 9}, /* 3: another expired noncurrent version */
+        }};
+    static const struct {
+        const char *name;
+        enum obstacle obstacle, later_obstacle;
+        const char *deleted;
+    } cases[] = {
+        {.name = "the leader", .obstacle = NONE, .deleted = "upload:0 noncurrent:2 noncurrent:3 "},
+        {.name = "a follower", .obstacle = FOLLOWER, .deleted = ""},
+        {.name = "a restored index", .obstacle = RESTORED, .deleted = ""},
+        {.name = "a shard that no volume has accepted",
+         .obstacle = UNACCEPTED_SHARD,
+         .deleted = ""},
+        {.name = "the key is moving", .obstacle = OTHER_SHARD, .deleted = ""},
+        {.name = "unknown settings", .obstacle = UNKNOWN_SETTINGS, .deleted = "upload:0 "},
+        {.name = "a failover during the batch",
+         .later_obstacle = FOLLOWER,
+         .deleted = "upload:0 noncurrent:2 "},
+        {.name = "new rules during the batch",
+         .later_obstacle = NEW_RULES,
+         .deleted = "upload:0 noncurrent:2 "},
     };
 
-    for (row = rows; row < rows + sizeof rows / sizeof *rows; row++)
-        run_jobs(ITEMS_MAX);
+    static struct row combined;
+    FOR_EACH (given, cases) {
+        combined = overdue;
+        combined.name = given->name;
+        combined.obstacle = given->obstacle;
+        combined.later_obstacle = given->later_obstacle;
+        combined.deleted = given->deleted;
+
+        run_jobs_and_check(&combined, ITEMS_MAX);
+    }
 }
 END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{versions_expire_by_the_rule, 1},
-                                   {uploads_end_by_the_rule_or_after_a_week, 1},
-                                   {a_master_that_may_be_outdated_deletes_nothing, 1},
-                                   {NULL, 0}};
+    const struct played tests[] = {
+        {a_current_version_expires_by_age_or_by_date, 1},
+        {a_rule_selects_objects_by_prefix_size_and_tag, 1},
+        {noncurrent_versions_expire_by_age_or_by_number, 1},
+        {a_delete_marker_is_removed_only_if_it_is_the_last_version, 1},
+        {refused_deletions_are_counted_by_their_cause, 1},
+        {an_upload_ends_only_by_a_rule_for_uploads_that_matches_its_name, 1},
+        {abandoned_uploads_and_leftover_parts_are_removed_without_a_rule, 1},
+        {a_master_that_may_be_outdated_deletes_nothing, 1},
+        {NULL, 0}};
     return play_all("master_expiry", tests, setup, NULL);
 }
