@@ -1,33 +1,40 @@
 /*
- * Tests small requests to several volumes at once, with a fake HTTP client.
+ * Tests a fanout, which sends one small request to several volumes at once.
  *
- * call_to() finds the request in progress to a volume, and call_ends() completes it with an error
- * code and an HTTP status.
+ * The HTTP client is a fake. call_to() finds the request in progress to a volume, and call_ends()
+ * completes it with an error code and an HTTP status. The fixture provides the key "/k", and the
+ * volumes "v1:1" to "v6:1", whose states are in fake_volumes[0] to fake_volumes[5].
  */
 #include "master/replicas/fanout.h"
 #include "tests/flow/fakes/fake_client.h"
 #include "tests/flow/fakes/fake_loop.h"
 #include "tests/flow/fakes/fake_master.h"
 #include "tests/flow/fakes/fake_volumes.h"
+#include "tests/unit/rows.h"
 
 #define MD5 "0123456789abcdef0123456789abcdef"
 
-/* Each item has a location, a generation and a naming scheme. All items are files of the key "/k".
- * Their path has two directories from the MD5 of the key, the key in base64, and any generation. */
-static const struct fanout_item items[] = {{"v1:1", 0, NAMING_LARDER, .header = NULL},
-                                           {"v2:1/sv01", 7, NAMING_LARDER, .header = "X-Word: one"},
-                                           {"v3:1", 0, NAMING_MKV, .header = NULL}};
-static unsigned callbacks;
-static struct fanout_response got[3];
-static size_t got_count;
+enum { TIMEOUT_MS = 4000, NO_RESPONSE = 0 /* in place of an HTTP status */ };
 
-static void store_responses(void *arg, const struct fanout_response *answers, size_t count)
+/* The files to which the requests go. A file's path consists of two directories from the MD5 of the
+ * key, the key in base64, and any generation (the number of the object's version). */
+static const struct fanout_item items[] = {
+    {.location = "v1:1", .generation = 0, .naming = NAMING_LARDER},
+    {.location = "v2:1/sv01", .generation = 7, .naming = NAMING_LARDER, .header = "X-Word: one"},
+    {.location = "v3:1", .generation = 0, .naming = NAMING_MKV},
+};
+
+static unsigned callbacks;
+static struct fanout_response results[3];
+static size_t result_count;
+
+static void store_responses(void *arg, const struct fanout_response *responses, size_t count)
 {
     ck_assert_ptr_eq(arg, &callbacks);
     callbacks++;
-    got_count = count;
+    result_count = count;
     if (count)
-        memcpy(got, answers, count * sizeof *answers);
+        memcpy(results, responses, count * sizeof *responses);
 }
 
 static void setup(void)
@@ -45,57 +52,70 @@ static void teardown(void)
 
 static void send_deletes(size_t count)
 {
-    ck_assert_int_eq(fanout_start(&fake_worker, "test", "DELETE", &fake_key, items, count, 4000,
-                                  store_responses, &callbacks),
+    ck_assert_int_eq(fanout_start(&fake_worker, "test", "DELETE", &fake_key, items, count,
+                                  TIMEOUT_MS, store_responses, &callbacks),
                      ST_OK);
     ck_assert_uint_eq(callbacks, 0); /* The callback never runs before the start has returned. */
 }
 
-START_TEST(all_are_asked_at_once)
+START_TEST(all_requests_start_at_once_with_their_own_url_and_headers)
 {
-    /* Each request has its own URL and headers, and names the volume that it is meant for. */
     send_deletes(3);
+
     ck_trace("DELETE:v1:1 DELETE:v2:1 DELETE:v3:1 ");
     ck_assert_str_eq(call_to("v1:1")->url, "http://v1:1/54/a9/L2s=");
     ck_assert_str_eq(call_to("v2:1")->url, "http://v2:1/sv01/54/a9/L2s=.7");
     ck_assert_str_eq(call_to("v1:1")->fields, "Larder-Internal: 1\nLarder-Identity: id-of-v1:1\n");
     ck_assert_str_eq(call_to("v2:1")->fields,
                      "Larder-Internal: 1\nX-Word: one\nLarder-Identity: id-of-v2:1\n");
-    ck_assert_uint_eq(call_to("v3:1")->spec.timeout_ms, 4000);
+    ck_assert_uint_eq(call_to("v3:1")->spec.timeout_ms, TIMEOUT_MS);
 
-    /* The callback runs only after the last response. */
+    /* Let the fanout end, so that it frees its memory. */
+    while (calls.first)
+        call_ends(calls.first, ST_OK, 204);
+}
+END_TEST
+
+START_TEST(the_results_arrive_together_in_the_order_of_the_items)
+{
+    send_deletes(3);
+    call_to("v2:1")->md5 = "nonsense";
     call_to("v3:1")->length = "500";
     call_to("v3:1")->md5 = "ABEiM0RVZneImaq7zN3u/w=="; /* This is 00112233... in base64. */
+
     call_ends(call_to("v3:1"), ST_OK, 200);
     call_ends(call_to("v1:1"), ST_OK, 404);
     ck_assert_uint_eq(callbacks, 0);
-    call_to("v2:1")->md5 = "nonsense";
     call_ends(call_to("v2:1"), ST_OK, 204);
-    ck_assert_uint_eq(callbacks, 1);
 
-    /* The results have the order of the items, and a malformed MD5 is ignored. */
-    ck_assert_int_eq(got[0].http, 404);
-    ck_assert_int_eq(got[0].length, -1);
-    ck_assert_int_eq(got[1].http, 204);
-    ck_assert_str_eq(got[1].md5, "");
-    ck_assert_int_eq(got[2].length, 500);
-    ck_assert_str_eq(got[2].md5, "00112233445566778899aabbccddeeff");
+    ck_assert_uint_eq(callbacks, 1);
+    ck_assert_int_eq(results[0].http, 404);
+    ck_assert_int_eq(results[0].length, -1); /* The response had no length. */
+    ck_assert_int_eq(results[1].http, 204);
+    ck_assert_str_eq(results[1].md5, ""); /* A malformed MD5 is ignored. */
+    ck_assert_int_eq(results[2].length, 500);
+    ck_assert_str_eq(results[2].md5, "00112233445566778899aabbccddeeff");
 }
 END_TEST
 
 START_TEST(a_failed_request_yields_its_error)
 {
-    static const enum status why[] = {ST_UNAVAILABLE, ST_PEER_TIMEOUT, ST_PEER};
     send_deletes(3);
-    for (int i = 0; i < 3; i++)
-        call_ends(calls.first, why[i], 0);
+
+    call_ends(call_to("v1:1"), ST_UNAVAILABLE, NO_RESPONSE);
+    call_ends(call_to("v2:1"), ST_PEER_TIMEOUT, NO_RESPONSE);
+    call_ends(call_to("v3:1"), ST_PEER, NO_RESPONSE);
+
     ck_assert_uint_eq(callbacks, 1);
-    for (int i = 0; i < 3; i++) {
-        ck_assert_int_eq(got[i].st, why[i]);
-        /* Only the first two errors count against their volumes. With ST_PEER, the volume broke off
-         * its response, so it is reachable. */
-        ck_assert_uint_eq(fake_volumes[i].failures, i < 2);
-    }
+    ck_assert_int_eq(results[0].st, ST_UNAVAILABLE);
+    ck_assert_int_eq(results[1].st, ST_PEER_TIMEOUT);
+    ck_assert_int_eq(results[2].st, ST_PEER);
+
+    /* Only the first two errors count against their volumes. With ST_PEER, the volume broke off its
+     * response, so it is reachable. */
+    ck_assert_uint_eq(fake_volumes[0].failures, 1);
+    ck_assert_uint_eq(fake_volumes[1].failures, 1);
+    ck_assert_uint_eq(fake_volumes[2].failures, 0);
 }
 END_TEST
 
@@ -107,9 +127,10 @@ START_TEST(a_delete_does_not_wait_for_an_unresponsive_volume)
     time_passes(250);
     ck_assert_uint_eq(callbacks, 0);
     call_ends(call_to("v3:1"), ST_OK, 204);
+
     ck_assert_uint_eq(callbacks, 1);
-    ck_assert_int_eq(got[1].st, ST_UNAVAILABLE);
-    ck_assert_int_eq(got[2].http, 204);
+    ck_assert_int_eq(results[1].st, ST_UNAVAILABLE);
+    ck_assert_int_eq(results[2].http, 204);
 }
 END_TEST
 
@@ -117,29 +138,35 @@ START_TEST(an_empty_fanout_still_calls_back)
 {
     send_deletes(0);
     loop_turns();
+
     ck_assert_uint_eq(callbacks, 1);
-    ck_assert_uint_eq(got_count, 0);
+    ck_assert_uint_eq(result_count, 0);
 }
 END_TEST
 
 START_TEST(a_call_that_cannot_start_fails_only_its_item)
 {
-    /* A call that cannot be started fails only its own item. */
-    calls.fail_at = 2;
+    calls.fail_at = 2; /* The second call, which is for v2, cannot start. */
+
     send_deletes(3);
     call_ends(call_to("v1:1"), ST_OK, 204);
     call_ends(call_to("v3:1"), ST_OK, 204);
-    ck_assert_uint_eq(callbacks, 1);
-    ck_assert_int_eq(got[1].st, ST_NO_MEMORY);
-    ck_assert_int_eq(got[2].http, 204);
 
-    /* If no call can be started, the callback still runs once. */
+    ck_assert_uint_eq(callbacks, 1);
+    ck_assert_int_eq(results[1].st, ST_NO_MEMORY);
+    ck_assert_int_eq(results[2].http, 204);
+}
+END_TEST
+
+START_TEST(the_callback_runs_once_even_if_no_call_can_start)
+{
     calls.fail_all = true;
-    callbacks = 0;
+
     send_deletes(3);
     loop_turns();
+
     ck_assert_uint_eq(callbacks, 1);
-    ck_assert_int_eq(got[2].st, ST_NO_MEMORY);
+    ck_assert_int_eq(results[2].st, ST_NO_MEMORY);
 }
 END_TEST
 
@@ -148,20 +175,26 @@ static void play_without_memory(unsigned k)
 {
     callbacks = 0;
     memory_arm(k);
-    enum status st = fanout_start(&fake_worker, "test", "HEAD", &fake_key, items, 3, 4000,
-                                  store_responses, &callbacks);
+    enum status st = fanout_start(&fake_worker, "test", "HEAD", &fake_key, items, ROW_COUNT(items),
+                                  TIMEOUT_MS, store_responses, &callbacks);
     loop_turns();
     while (calls.first) {
         calls.first->md5 = MD5;
         call_ends(calls.first, ST_OK, 200);
     }
-    memory.left = 0;
-    ck_assert_uint_eq(callbacks, st == ST_OK);
-    for (int i = 0; i < 3 && !st; i++)
-        ck_assert(got[i].st == ST_NO_MEMORY || strcmp(got[i].md5, MD5) == 0);
+    memory.left = 0; /* Allocations succeed again. */
+
+    if (st != ST_OK) {
+        ck_assert_uint_eq(callbacks, 0);
+        return;
+    }
+    ck_assert_uint_eq(callbacks, 1);
+    for (int i = 0; i < ROW_COUNT(items); i++)
+        if (results[i].st != ST_NO_MEMORY)
+            ck_assert_str_eq(results[i].md5, MD5);
 }
 
-START_TEST(memory_may_run_out_anywhere)
+START_TEST(a_failed_allocation_fails_the_start_or_single_items)
 {
     memory_sweep(play_without_memory);
 }
@@ -169,12 +202,14 @@ END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{all_are_asked_at_once, 1},
+    const struct played tests[] = {{all_requests_start_at_once_with_their_own_url_and_headers, 1},
+                                   {the_results_arrive_together_in_the_order_of_the_items, 1},
                                    {a_failed_request_yields_its_error, 1},
+                                   {a_delete_does_not_wait_for_an_unresponsive_volume, 1},
                                    {an_empty_fanout_still_calls_back, 1},
                                    {a_call_that_cannot_start_fails_only_its_item, 1},
-                                   {memory_may_run_out_anywhere, 1},
-                                   {a_delete_does_not_wait_for_an_unresponsive_volume, 1},
+                                   {the_callback_runs_once_even_if_no_call_can_start, 1},
+                                   {a_failed_allocation_fails_the_start_or_single_items, 1},
                                    {NULL, 0}};
     return play_all("master_fanout", tests, setup, teardown);
 }

@@ -1,5 +1,5 @@
 /*
- * What an access key can do in a bucket, and what the edit of a policy gains.
+ * Tests the reports on what an access key can do in a bucket, and on what a policy edit would add.
  *
  * A use is a kind of access, such as reading. Its extent in a bucket is "yes" for all keys,
  * "partly" for some keys or under conditions, or "no". The master finds the extent by trying a few
@@ -15,18 +15,21 @@
 #include "master/buckets/settings.h"
 #include "tests/unit/policy_fixture.h"
 
-#define READ(pattern) ALLOW(TO("GetObject") ON(pattern))
-#define HIDE(pattern) DENY(TO("GetObject") ON(pattern))
-#define READ_IF(...)  ALLOW(TO("GetObject") ON("b/*") PROVIDED(__VA_ARGS__))
-#define FROM(network) READ_IF("IpAddress", "aws:SourceIp", network)
-#define NOTHING       HIDE("*")
-#define USER_LINE     " secret download /admin/policy " DETAILS_MARK " policies=p"
+/* These build the statements of a policy. A pattern is "BUCKET/KEY", and may have wildcards. */
+#define READ(pattern)      ALLOW(TO("GetObject") ON(pattern))
+#define DENY_READ(pattern) DENY(TO("GetObject") ON(pattern))
+#define READ_IF(...)       ALLOW(TO("GetObject") ON("b/*") PROVIDED(__VA_ARGS__))
+#define READ_FROM(network) READ_IF("IpAddress", "aws:SourceIp", network)
+#define DENY_ALL_READS     DENY_READ("*")
 
-#define FOR_STAFF(pattern)                                                                         \
+/* Follows a name in the credentials file, and makes it a user with the policy "p". */
+#define USER_LINE " secret download /admin/policy " DETAILS_MARK " policies=p"
+
+#define READ_IF_STAFF(pattern)                                                                     \
     ALLOW(TO("GetObject") ON(pattern) PROVIDED("ForAnyValue:StringEquals", "jwt:groups", "staff"))
 
 static const struct bucket_settings no_settings;
-static const struct reach unhurried = {
+static const struct reach without_deadline = {
     .fallback = &no_settings, .now_ms = 5000, .deadline_ms = UINT64_MAX};
 
 FAKE(bool, bucket_settings_trusted, const struct master *master UNUSED)
@@ -63,87 +66,121 @@ static struct account *find_ann(const struct buf *lines)
     return ann;
 }
 
-/* Returns the service account "ann", which has the statements `own`, and whose parent has
+/* Returns the service account "ann", which has the statements `own_policy`, and whose parent has
  * `inherited`. */
-static struct account *make_service(const char *inherited, const char *own)
+static struct account *make_service_account(const char *inherited, const char *own_policy)
 {
     SCOPED_BUF lines = BUF_INIT;
     add_policy_line(&lines, inherited);
     buf_adds(&lines,
              "\nbob" USER_LINE "\nann secret download " DETAILS_MARK " parent=bob document=");
-    add_policy(&lines, own);
+    add_policy(&lines, own_policy);
     return find_ann(&lines);
 }
 
 static enum use_extent extent_of_reading(const struct account *account)
 {
     struct reach_result result;
-    ck_assert(!reach_measure(&unhurried, "b", NULL, account, &result));
+    ck_assert_int_eq(reach_measure(&without_deadline, "b", NULL, account, &result), ST_OK);
     return result.extents[USE_READ];
 }
 
-START_TEST(the_extent_of_a_use)
+START_TEST(a_policy_allows_reading_all_some_or_no_keys)
 {
     static const struct {
         const char *name;
         enum use_extent extent;
-        const char *statements; /* The policy of the parent, "bob". */
-        const char *own;        /* The service account's policy. NULL allows all reads. */
+        const char *parent_policy; /* The policy of the parent, "bob". */
+        const char *own_policy;    /* The service account's policy. NULL allows all reads. */
     } rows[] = {
-        {"the bucket", EXTENT_YES, READ("b/*"), NULL},
-        {"a longer name", EXTENT_NO, READ("bb/*"), NULL},
-        {"a wildcard in the name", EXTENT_YES, READ("?*"), NULL},
-        {"one object", EXTENT_PARTLY, READ("b/k"), NULL},
-        {"one character", EXTENT_PARTLY, READ("b/?"), NULL},
-        {"a literal star", EXTENT_PARTLY, READ("b/${*}"), NULL},
-        {"a suffix", EXTENT_PARTLY, READ("*.jpg"), NULL},
-        {"the user's folder", EXTENT_PARTLY, READ("b/${aws:username}/*"), NULL},
-        {"a missing claim", EXTENT_NO, READ("b/${jwt:sub}/*"), NULL},
-        {"an exception", EXTENT_PARTLY, READ("*") HIDE("*/private/*"), NULL},
-        {"a wider Deny", EXTENT_NO, READ("b/x/y/*") HIDE("b/x*"), NULL},
-        {"NotResource", EXTENT_PARTLY, ALLOW(TO("*") NOT_ON("b/x/*")), NULL},
+        {.name = "the bucket", .extent = EXTENT_YES, .parent_policy = READ("b/*")},
+        {.name = "a longer name", .extent = EXTENT_NO, .parent_policy = READ("bb/*")},
+        {.name = "a wildcard in the name", .extent = EXTENT_YES, .parent_policy = READ("?*")},
+        {.name = "one object", .extent = EXTENT_PARTLY, .parent_policy = READ("b/k")},
+        {.name = "one character", .extent = EXTENT_PARTLY, .parent_policy = READ("b/?")},
+        {.name = "a literal star", .extent = EXTENT_PARTLY, .parent_policy = READ("b/${*}")},
+        {.name = "a suffix", .extent = EXTENT_PARTLY, .parent_policy = READ("*.jpg")},
+        {.name = "the user's folder",
+         .extent = EXTENT_PARTLY,
+         .parent_policy = READ("b/${aws:username}/*")},
+        {.name = "a missing claim", .extent = EXTENT_NO, .parent_policy = READ("b/${jwt:sub}/*")},
+        {.name = "an exception",
+         .extent = EXTENT_PARTLY,
+         .parent_policy = READ("*") DENY_READ("*/private/*")},
+        {.name = "a wider Deny",
+         .extent = EXTENT_NO,
+         .parent_policy = READ("b/x/y/*") DENY_READ("b/x*")},
+        {.name = "NotResource",
+         .extent = EXTENT_PARTLY,
+         .parent_policy = ALLOW(TO("*") NOT_ON("b/x/*"))},
 
         /* A condition limits the use, unless its outcome is certain. */
-        {"a network", EXTENT_PARTLY, FROM("10.0.0.0/8"), NULL},
-        {"a needless condition", EXTENT_YES, FROM("10.0.0.0/8") READ("*"), NULL},
-        {"a Deny by tag", EXTENT_PARTLY,
-         READ("*") DENY(TO("*") ON("*") PROVIDED("StringEquals", "s3:ExistingObjectTag/a", "b")),
-         NULL},
-        {"TLS on a store without it", EXTENT_NO, READ_IF("Bool", "aws:SecureTransport", "true"),
-         NULL},
-        {"the parent's name", EXTENT_YES, READ_IF("StringEquals", "aws:username", "bob"), NULL},
+        {.name = "a network", .extent = EXTENT_PARTLY, .parent_policy = READ_FROM("10.0.0.0/8")},
+        {.name = "a needless condition",
+         .extent = EXTENT_YES,
+         .parent_policy = READ_FROM("10.0.0.0/8") READ("*")},
+        {.name = "a Deny by tag",
+         .extent = EXTENT_PARTLY,
+         .parent_policy = READ("*")
+             DENY(TO("*") ON("*") PROVIDED("StringEquals", "s3:ExistingObjectTag/a", "b"))},
+        {.name = "TLS on a store without it",
+         .extent = EXTENT_NO,
+         .parent_policy = READ_IF("Bool", "aws:SecureTransport", "true")},
+        {.name = "the parent's name",
+         .extent = EXTENT_YES,
+         .parent_policy = READ_IF("StringEquals", "aws:username", "bob")},
 
         /* A service account's own policy narrows that of its parent. */
-        {"a suffix in the parent's folder", EXTENT_PARTLY, READ("b/x/*"), READ("*.jpg")},
-        {"outside the parent's folder", EXTENT_NO, READ("b/x/*"), READ("b/y/*")},
+        {.name = "a suffix in the parent's folder",
+         .extent = EXTENT_PARTLY,
+         .parent_policy = READ("b/x/*"),
+         .own_policy = READ("*.jpg")},
+        {.name = "outside the parent's folder",
+         .extent = EXTENT_NO,
+         .parent_policy = READ("b/x/*"),
+         .own_policy = READ("b/y/*")},
     };
 
     FOR_EACH (row, rows) {
-        struct account *ann = make_service(row->statements, or_else(row->own, READ("*")));
+        struct account *ann =
+            make_service_account(row->parent_policy, or_else(row->own_policy, READ("*")));
         ck_row(extent_of_reading(ann) == row->extent);
         account_release(ann);
     }
 }
 END_TEST
 
-/* A row's name is also the policy, of both the service account and its parent. */
 START_TEST(a_single_action_counts_for_its_use)
 {
     static const struct {
         const char *name;
+        const char *policy; /* The service account and its parent both have this policy. */
         enum bucket_use use;
         enum use_extent extent;
     } rows[] = {
-        {ALLOW(TO("ListBucketVersions") ON("b")), USE_LIST, EXTENT_YES},
-        {ALLOW(TO("PutBucketPublicAccessBlock") ON("b")), USE_CONFIGURE, EXTENT_PARTLY},
-        {ALLOW(TO("PutBucketOwnershipControls") ON("b")), USE_CONFIGURE, EXTENT_PARTLY},
-        {ALLOW(TO("PutBucketObjectLockConfiguration") ON("b")), USE_CONFIGURE, EXTENT_PARTLY},
+        {.name = "list versions",
+         .policy = ALLOW(TO("ListBucketVersions") ON("b")),
+         .use = USE_LIST,
+         .extent = EXTENT_YES},
+        {.name = "block public access",
+         .policy = ALLOW(TO("PutBucketPublicAccessBlock") ON("b")),
+         .use = USE_CONFIGURE,
+         .extent = EXTENT_PARTLY},
+        {.name = "set ownership",
+         .policy = ALLOW(TO("PutBucketOwnershipControls") ON("b")),
+         .use = USE_CONFIGURE,
+         .extent = EXTENT_PARTLY},
+        {.name = "set object lock",
+         .policy = ALLOW(TO("PutBucketObjectLockConfiguration") ON("b")),
+         .use = USE_CONFIGURE,
+         .extent = EXTENT_PARTLY},
     };
+
     FOR_EACH (row, rows) {
-        struct account *ann = make_service(row->name, row->name);
+        struct account *ann = make_service_account(row->policy, row->policy);
         struct reach_result result;
 
-        ck_assert(!reach_measure(&unhurried, "b", NULL, ann, &result));
+        ck_assert_int_eq(reach_measure(&without_deadline, "b", NULL, ann, &result), ST_OK);
 
         ck_row(result.extents[row->use] == row->extent);
         account_release(ann);
@@ -151,40 +188,51 @@ START_TEST(a_single_action_counts_for_its_use)
 }
 END_TEST
 
-/* Asks about each of the 363 keys that consist of one to five of the characters "xy/". */
-static enum use_extent extent_by_trying(const struct account *account)
+static bool may_read(const struct account *account, const char *path)
 {
     static const struct http_head head;
-    bool allows = false, denies = false;
-    for (unsigned number = 1; number < 364; number++) {
-        char key[16] = "/b/";
-        struct access access = {.account = account,
-                                .action = ACTION_GetObject,
-                                .key = key,
-                                .len = strlen(key),
-                                .head = &head};
-        for (unsigned rest = number; rest; rest = (rest - 1) / 3)
-            key[access.len++] = "xy/"[(rest - 1) % 3];
-        *(access_policies_allow(&access) ? &allows : &denies) = true;
-    }
-
-    if (!allows)
-        return EXTENT_NO;
-    return denies ? EXTENT_PARTLY : EXTENT_YES;
+    struct access access = {.account = account,
+                            .action = ACTION_GetObject,
+                            .key = path,
+                            .len = strlen(path),
+                            .head = &head};
+    return access_policies_allow(&access);
 }
 
-START_TEST(the_samples_stand_for_all_keys)
+/* Finds the extent of reading without samples, by trying every key that consists of one to five of
+ * the characters "xy/". */
+static enum use_extent extent_by_trying(const struct account *account)
+{
+    const unsigned key_count = 3 + 9 + 27 + 81 + 243;
+    unsigned readable = 0;
+    for (unsigned number = 1; number <= key_count; number++) {
+        /* The numbers stand for "x", "y", "/", "xx", "yx", "/x", "xy" and so on. */
+        char path[16] = "/b/";
+        size_t len = strlen(path);
+        for (unsigned rest = number; rest; rest = (rest - 1) / 3)
+            path[len++] = "xy/"[(rest - 1) % 3];
+
+        if (may_read(account, path))
+            readable++;
+    }
+
+    if (readable == 0)
+        return EXTENT_NO;
+    return readable == key_count ? EXTENT_YES : EXTENT_PARTLY;
+}
+
+START_TEST(the_samples_give_the_same_extent_as_trying_every_key)
 {
     static const char *const patterns[] = {"*",   "b/x*",  "b/xy*", "b/y", "*y",
                                            "*x*", "b/x*y", "*/y*",  "b/??"};
     FOR_EACH (allowed, patterns)
         FOR_EACH (denied, patterns)
             FOR_EACH (narrowed, patterns) {
-                SCOPED_BUF inherited = BUF_INIT, own = BUF_INIT;
-                buf_addf(&inherited, READ("%s") HIDE("%s"), *allowed, *denied);
-                buf_addf(&own, READ("%s"), *narrowed);
+                SCOPED_BUF inherited = BUF_INIT, own_policy = BUF_INIT;
+                buf_addf(&inherited, READ("%s") DENY_READ("%s"), *allowed, *denied);
+                buf_addf(&own_policy, READ("%s"), *narrowed);
 
-                struct account *ann = make_service(inherited.data, own.data);
+                struct account *ann = make_service_account(inherited.data, own_policy.data);
                 ck_assert_msg(extent_of_reading(ann) == extent_by_trying(ann),
                               "%s and %s, but not %s", *allowed, *narrowed, *denied);
                 account_release(ann);
@@ -192,30 +240,43 @@ START_TEST(the_samples_stand_for_all_keys)
 }
 END_TEST
 
-/* A row's name is also the credentials file. The broken access keys refer to a parent "bob" or a
- * policy "p" that does not exist. */
-START_TEST(the_state_of_an_access_key)
+/* An access key may read the bucket only while it works. */
+START_TEST(the_state_of_an_access_key_says_why_it_does_not_work)
 {
     static const struct {
         const char *name;
+        const char *credentials; /* The lines of the credentials file. */
         enum access_state state;
-    } rows[] = {
-        {"ann secret read,expires=1970-01-01T00:00:06Z", STATE_WORKS},
-        {"ann secret read,expires=1970-01-01T00:00:05Z", STATE_EXPIRED},
-        {"ann secret read #+iam status=disabled", STATE_DISABLED},
-        {"ann secret read #+iam parent=bob", STATE_BROKEN},
-        {"ann" USER_LINE, STATE_BROKEN},
-        {"ann secret read #+iam policies= groups=g\n" GROUP_ENTRY
-         "g secret read #+iam policies= status=disabled",
-         STATE_GROUP_DISABLED},
+    } states[] = {
+        {.name = "it expires in a second",
+         .credentials = "ann secret read,expires=1970-01-01T00:00:06Z",
+         .state = STATE_WORKS},
+        {.name = "it has just expired",
+         .credentials = "ann secret read,expires=1970-01-01T00:00:05Z",
+         .state = STATE_EXPIRED},
+        {.name = "it is disabled",
+         .credentials = "ann secret read #+iam status=disabled",
+         .state = STATE_DISABLED},
+        {.name = "its parent does not exist",
+         .credentials = "ann secret read #+iam parent=bob",
+         .state = STATE_BROKEN},
+        {.name = "its policy does not exist",
+         .credentials = "ann" USER_LINE,
+         .state = STATE_BROKEN},
+        {.name = "its group is disabled",
+         .credentials = "ann secret read #+iam policies= groups=g\n" GROUP_ENTRY
+                        "g secret read #+iam policies= status=disabled",
+         .state = STATE_GROUP_DISABLED},
     };
-    FOR_EACH (row, rows) {
+
+    FOR_EACH (row, states) {
         SCOPED_BUF lines = BUF_INIT;
-        buf_adds(&lines, row->name);
+        buf_adds(&lines, row->credentials);
         struct account *ann = find_ann(&lines);
 
-        ck_row(reach_state(&unhurried, ann) == row->state);
-        ck_row((extent_of_reading(ann) == EXTENT_YES) == (row->state == STATE_WORKS));
+        ck_row(reach_state(&without_deadline, ann) == row->state);
+        bool reads_all = extent_of_reading(ann) == EXTENT_YES;
+        ck_row(reads_all == (row->state == STATE_WORKS));
         account_release(ann);
     }
 }
@@ -239,8 +300,9 @@ static enum status find_gains(struct reach reach, const char *before, const char
     account_request_format(&request, &edit);
 
     struct access_report report = {0};
-    enum status st = gains_find(
-        reach, &table, &(struct access_question){.edit = edit.data, .group_edit = ""}, &report);
+    struct access_question question = {.edit = edit.data, .group_edit = ""};
+    enum status st = gains_find(reach, &table, &question, &report);
+
     for (size_t i = 0; i < report.count; i++) {
         const struct bucket_uses *gain = &report.buckets[i];
         buf_addf(out, "%s %s %" PRIu64 ";", gain->bucket,
@@ -258,51 +320,123 @@ static enum status find_gains(struct reach reach, const char *before, const char
 /* A gain is written "BUCKET EXTENT USERS;", where "*" stands for all other buckets, and 0 users
  * means that only a future user would gain. "drops" means that users gain buckets from which the
  * policy had kept them by name. */
-START_TEST(the_gains_of_an_edit)
+START_TEST(an_edit_reports_only_what_it_newly_allows)
 {
     static const struct {
-        const char *before, *after, *gains;
-    } rows[] = {
-        {READ("b/*"), READ("b/*"), ""},
-        {READ("*"), READ("b/*"), ""},
-        {NOTHING, READ("*"), "* yes 3;"},
-        {READ("b/*"), READ("*"), "* yes 3;drops"},
-        {READ("b/*"), READ("*") HIDE("c/*"), "* partly 3;drops"},
-        {READ("*") HIDE("c/*"), READ("*"), "c yes 3;drops"},
-        {READ("b/x/*"), READ("b/x*"), "b partly 3;"},
-        {READ("log-?/*"), READ("log-*"), "log-* yes 3;"},
-        {READ("b/*"), READ("c/*"), "c yes 3;"},
+        const char *name, *before, *after, *gains;
+    } edits[] = {
+        {.name = "no change", .before = READ("b/*"), .after = READ("b/*"), .gains = ""},
+        {.name = "a narrower policy", .before = READ("*"), .after = READ("b/*"), .gains = ""},
+        {.name = "from nothing to all buckets",
+         .before = DENY_ALL_READS,
+         .after = READ("*"),
+         .gains = "* yes 3;"},
+        {.name = "from one bucket to all",
+         .before = READ("b/*"),
+         .after = READ("*"),
+         .gains = "* yes 3;drops"},
+        {.name = "from one bucket to all but one",
+         .before = READ("b/*"),
+         .after = READ("*") DENY_READ("c/*"),
+         .gains = "* partly 3;drops"},
+        {.name = "an exception is removed",
+         .before = READ("*") DENY_READ("c/*"),
+         .after = READ("*"),
+         .gains = "c yes 3;drops"},
+        {.name = "a shorter prefix",
+         .before = READ("b/x/*"),
+         .after = READ("b/x*"),
+         .gains = "b partly 3;"},
+        {.name = "a wider pattern of buckets",
+         .before = READ("log-?/*"),
+         .after = READ("log-*"),
+         .gains = "log-* yes 3;"},
+        {.name = "another bucket",
+         .before = READ("b/*"),
+         .after = READ("c/*"),
+         .gains = "c yes 3;"},
 
         /* A wider network is possibly a gain. */
-        {FROM("10.0.0.0/8"), FROM("10.0.0.0/8"), ""},
-        {FROM("10.0.0.0/8"), FROM("0.0.0.0/0"), "b possibly 3;"},
-        {FROM("10.0.0.0/8"), READ("b/*"), "b yes 3;"},
+        {.name = "the same network",
+         .before = READ_FROM("10.0.0.0/8"),
+         .after = READ_FROM("10.0.0.0/8"),
+         .gains = ""},
+        {.name = "a wider network",
+         .before = READ_FROM("10.0.0.0/8"),
+         .after = READ_FROM("0.0.0.0/0"),
+         .gains = "b possibly 3;"},
+        {.name = "the network no longer matters",
+         .before = READ_FROM("10.0.0.0/8"),
+         .after = READ("b/*"),
+         .gains = "b yes 3;"},
 
         /* A variable is resolved for each user. */
-        {NOTHING, READ_IF("StringEquals", "aws:username", "bob"), "b yes 1;"},
-        {NOTHING, READ("${aws:username}/*"), "ann yes 1;bob yes 1;cyd yes 1;"},
-        {NOTHING, READ("b/${aws:username}/*"), "b partly 3;"},
-        {READ("b/cyd/*"), READ("b/${aws:username}/*"), "b partly 2;"},
-        {READ("b/c*"), READ("b/${aws:username}/*"), "b partly 2;"},
-        {NOTHING, READ("b/${aws:username}/*") HIDE("*yd/*"), "b partly 2;"},
+        {.name = "a condition selects one user",
+         .before = DENY_ALL_READS,
+         .after = READ_IF("StringEquals", "aws:username", "bob"),
+         .gains = "b yes 1;"},
+        {.name = "a bucket for each user",
+         .before = DENY_ALL_READS,
+         .after = READ("${aws:username}/*"),
+         .gains = "ann yes 1;bob yes 1;cyd yes 1;"},
+        {.name = "a folder for each user",
+         .before = DENY_ALL_READS,
+         .after = READ("b/${aws:username}/*"),
+         .gains = "b partly 3;"},
+        {.name = "one user had the folder already",
+         .before = READ("b/cyd/*"),
+         .after = READ("b/${aws:username}/*"),
+         .gains = "b partly 2;"},
+        {.name = "a pattern covered the folder of one user",
+         .before = READ("b/c*"),
+         .after = READ("b/${aws:username}/*"),
+         .gains = "b partly 2;"},
+        {.name = "the folder of one user is denied",
+         .before = DENY_ALL_READS,
+         .after = READ("b/${aws:username}/*") DENY_READ("*yd/*"),
+         .gains = "b partly 2;"},
 
         /* A claim can be a gain although no access key has it. */
-        {READ("b/${jwt:sub}/*"), READ("b/${jwt:sub}/*"), ""},
-        {READ("b/${jwt:sub}/*"), READ("*/${jwt:sub}/*"), "* partly 0;drops"},
-        {FOR_STAFF("b/*"), FOR_STAFF("b/*"), ""},
-        {FOR_STAFF("b/*"), FOR_STAFF("*"), "* partly 0;drops"},
-        {READ("b/*"), READ("b/*") READ("c/*") READ("*/${jwt:sub}/*"), "c yes 3;* partly 0;drops"},
+        {.name = "the same folder by claim",
+         .before = READ("b/${jwt:sub}/*"),
+         .after = READ("b/${jwt:sub}/*"),
+         .gains = ""},
+        {.name = "a folder by claim in all buckets",
+         .before = READ("b/${jwt:sub}/*"),
+         .after = READ("*/${jwt:sub}/*"),
+         .gains = "* partly 0;drops"},
+        {.name = "the same group",
+         .before = READ_IF_STAFF("b/*"),
+         .after = READ_IF_STAFF("b/*"),
+         .gains = ""},
+        {.name = "a group gets all buckets",
+         .before = READ_IF_STAFF("b/*"),
+         .after = READ_IF_STAFF("*"),
+         .gains = "* partly 0;drops"},
+        {.name = "a bucket, and a folder by claim",
+         .before = READ("b/*"),
+         .after = READ("b/*") READ("c/*") READ("*/${jwt:sub}/*"),
+         .gains = "c yes 3;* partly 0;drops"},
 
         /* Actions other than the ordinary uses count too. */
-        {READ("b/*"), READ("b/*") ALLOW(TO("BypassGovernanceRetention") ON("b/*")), "b other 3;"},
-        {READ("b/*"), READ("b/*") ALLOW(TO("DeleteBucket") ON("*")), "* other 3;drops"},
-        {ALLOW(TO("*") ON("*")), ALLOW(TO("PutObjectAcl") ON("b/*")), ""},
+        {.name = "bypassing a retention",
+         .before = READ("b/*"),
+         .after = READ("b/*") ALLOW(TO("BypassGovernanceRetention") ON("b/*")),
+         .gains = "b other 3;"},
+        {.name = "deleting any bucket",
+         .before = READ("b/*"),
+         .after = READ("b/*") ALLOW(TO("DeleteBucket") ON("*")),
+         .gains = "* other 3;drops"},
+        {.name = "one action in place of all",
+         .before = ALLOW(TO("*") ON("*")),
+         .after = ALLOW(TO("PutObjectAcl") ON("b/*")),
+         .gains = ""},
     };
 
-    FOR_EACH (row, rows) {
+    FOR_EACH (row, edits) {
         SCOPED_BUF gains = BUF_INIT;
-        ck_assert(!find_gains(unhurried, row->before, row->after, &gains));
-        ck_assert_msg(strcmp(buf_text(&gains), row->gains) == 0, "%s: %s", row->after,
+        ck_assert_int_eq(find_gains(without_deadline, row->before, row->after, &gains), ST_OK);
+        ck_assert_msg(strcmp(buf_text(&gains), row->gains) == 0, "%s: %s", row->name,
                       buf_text(&gains));
     }
 }
@@ -311,21 +445,22 @@ END_TEST
 START_TEST(a_report_ends_at_its_deadline)
 {
     SCOPED_BUF gains = BUF_INIT;
-    /* The deadline in a zeroed struct has already passed. */
-    ck_assert_int_eq(find_gains((struct reach){0}, NOTHING, READ("*"), &gains), ST_TIMEOUT);
+    const struct reach too_late = {.deadline_ms = 0};
+
+    ck_assert_int_eq(find_gains(too_late, DENY_ALL_READS, READ("*"), &gains), ST_TIMEOUT);
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {the_extent_of_a_use,
-                                  the_samples_stand_for_all_keys,
-                                  the_state_of_an_access_key,
-                                  the_gains_of_an_edit,
-                                  a_report_ends_at_its_deadline,
+    const TTest *const tests[] = {a_policy_allows_reading_all_some_or_no_keys,
                                   a_single_action_counts_for_its_use,
+                                  the_samples_give_the_same_extent_as_trying_every_key,
+                                  the_state_of_an_access_key_says_why_it_does_not_work,
+                                  an_edit_reports_only_what_it_newly_allows,
+                                  a_report_ends_at_its_deadline,
                                   NULL};
-    Suite *suite = suite_create("gains");
+    Suite *suite = suite_create("master_gains");
     suite_case(suite, "gains", tests);
     return suite_run(suite);
 }

@@ -1,9 +1,10 @@
 /*
- * Clients change a key between the lifecycle job's decision to delete a version and its edit.
+ * Tests clients that change a key after the lifecycle job has decided to delete a version of it.
  *
  * The real deletion runs on a fake index. The job pauses at its listing and at each lookup of tags,
  * so that a test can act as a client before it calls continue_job() or finish_job(). A sidecar is
- * an internal object that holds a version's tags once they have been changed.
+ * an internal object that holds a version's tags once they have been changed. run() performs a
+ * client's request for the key, and `world.settings` are the settings of its bucket.
  */
 #define WALL_MS 1700000000000
 
@@ -87,8 +88,11 @@ static void add_version(enum versioning versioning)
     world.settings.versioning = versioning;
     ck_assert_int_eq(run(&put_flow, (struct edit_operation){0}), ST_OK);
     ck_assert_int_eq(index_get(NULL, &fake_key, &rec), ST_OK);
+
+    /* The new version goes to the front of the listing. */
     job.entries[0].latest = false;
-    memmove(job.entries + 1, job.entries, job.count++ * sizeof *job.entries);
+    memmove(job.entries + 1, job.entries, job.count * sizeof *job.entries);
+    job.count++;
     job.entries[0] = (struct catalog_entry){.key = fake_key.bytes,
                                             .len = fake_key.len,
                                             .time_ms = loop_wall_ms(),
@@ -115,12 +119,12 @@ static struct lifecycle_rule *add_rule(void)
     return rule;
 }
 
-/* Lets some days pass, and starts the listing. */
+/* Lets ten days of 10 ms each pass, and starts the listing. */
 static void start_job(void)
 {
     world.settings.parsed[SETTING_LIFECYCLE] = job.rules;
     fake_config.lifecycle_day_ms = 10;
-    time_passes(100);
+    time_passes(10 * fake_config.lifecycle_day_ms);
     job.page = (struct lifecycle_page){
         .worker = &fake_worker, .catalog.versions = true, .name_offset = 1, .done = page_done};
     lifecycle_page_start(&job.page);
@@ -132,8 +136,11 @@ static void continue_job(void)
     void (*resume)(void *arg, enum status st) = job.resume;
     job.resume = NULL;
     resume(job.arg, ST_OK);
-    for (deliver_posts(); !job.done && !job.resume; deliver_posts())
+    deliver_posts();
+    while (!job.done && !job.resume) {
         advance_edit();
+        deliver_posts();
+    }
 }
 
 /* Returns the number of versions that the job has removed. */
@@ -153,7 +160,7 @@ static uint64_t finish_job(void)
 /* --- Tests --- */
 
 /* Stores the oldest version's sidecar, as a change of its tags does. */
-static void change_tags(uint64_t sidecar_generation)
+static void store_sidecar(uint64_t sidecar_generation)
 {
     struct key key;
     struct record rec = {.state = KEY_LIVE, .generation = sidecar_generation};
@@ -167,23 +174,51 @@ static const struct tag_race {
     enum versioning versioning;
     int versions;
     bool had_sidecar; /* The tags were changed once before the job started. */
-    bool changes;     /* They change after the job has read them. */
+    bool tags_change; /* They change after the job has read them. */
 } tag_races[] = {
-    {"no versioning", VERSIONING_NEVER, 1, false, false},
-    {"no versioning, changed", VERSIONING_NEVER, 1, false, true},
-    {"no versioning, with a sidecar", VERSIONING_NEVER, 1, true, false},
-    {"no versioning, with a sidecar, changed", VERSIONING_NEVER, 1, true, true},
-    {"current", VERSIONING_ENABLED, 1, false, false},
-    {"current, changed", VERSIONING_ENABLED, 1, false, true},
-    {"current, with a sidecar", VERSIONING_ENABLED, 1, true, false},
-    {"current, with a sidecar, changed", VERSIONING_ENABLED, 1, true, true},
-    {"noncurrent", VERSIONING_ENABLED, 2, false, false},
-    {"noncurrent, changed", VERSIONING_ENABLED, 2, false, true},
-    {"noncurrent, with a sidecar", VERSIONING_ENABLED, 2, true, false},
-    {"noncurrent, with a sidecar, changed", VERSIONING_ENABLED, 2, true, true},
+    {.name = "no versioning", .versioning = VERSIONING_NEVER, .versions = 1},
+    {.name = "no versioning, changed",
+     .versioning = VERSIONING_NEVER,
+     .versions = 1,
+     .tags_change = true},
+    {.name = "no versioning, with a sidecar",
+     .versioning = VERSIONING_NEVER,
+     .versions = 1,
+     .had_sidecar = true},
+    {.name = "no versioning, with a sidecar, changed",
+     .versioning = VERSIONING_NEVER,
+     .versions = 1,
+     .had_sidecar = true,
+     .tags_change = true},
+    {.name = "current", .versioning = VERSIONING_ENABLED, .versions = 1},
+    {.name = "current, changed",
+     .versioning = VERSIONING_ENABLED,
+     .versions = 1,
+     .tags_change = true},
+    {.name = "current, with a sidecar",
+     .versioning = VERSIONING_ENABLED,
+     .versions = 1,
+     .had_sidecar = true},
+    {.name = "current, with a sidecar, changed",
+     .versioning = VERSIONING_ENABLED,
+     .versions = 1,
+     .had_sidecar = true,
+     .tags_change = true},
+    {.name = "noncurrent", .versioning = VERSIONING_ENABLED, .versions = 2},
+    {.name = "noncurrent, changed",
+     .versioning = VERSIONING_ENABLED,
+     .versions = 2,
+     .tags_change = true},
+    {.name = "noncurrent, with a sidecar",
+     .versioning = VERSIONING_ENABLED,
+     .versions = 2,
+     .had_sidecar = true},
+    {.name = "noncurrent, with a sidecar, changed",
+     .versioning = VERSIONING_ENABLED,
+     .versions = 2,
+     .had_sidecar = true,
+     .tags_change = true},
 };
-
-enum { TAG_RACES = sizeof tag_races / sizeof *tag_races };
 
 START_TEST(a_version_stays_if_its_tags_have_changed)
 {
@@ -191,47 +226,102 @@ START_TEST(a_version_stays_if_its_tags_have_changed)
     const char *tag = "<Tag><Key>temp</Key><Value>yes</Value></Tag>";
     for (int i = 0; i < row->versions; i++)
         add_version(row->versioning);
-    if (row->had_sidecar)
-        change_tags(0);
+    uint64_t sidecar_generation = 0;
+    if (row->had_sidecar) {
+        store_sidecar(sidecar_generation);
+        sidecar_generation++;
+    }
 
+    /* The rule expires every version with the tag after one day. */
     struct lifecycle_rule *rule = add_rule();
     ck_assert_int_eq(xml_parse(&job.rules->document, tag, strlen(tag)), ST_OK);
     rule->tags = job.rules->document;
-    rule->days = rule->noncurrent_days = 1;
+    rule->days = 1;
+    rule->noncurrent_days = 1;
 
     /* The job has read the oldest version's tags, but has not acted on them yet. */
     start_job();
     for (int i = 0; i < row->versions; i++)
         continue_job();
-    ck_row(job.resume && !job.done);
+    ck_row(job.resume);
+    ck_row(!job.done);
 
     /* It removes the version only if the tags have not changed meanwhile. */
-    if (row->changes)
-        change_tags(row->had_sidecar); /* A second sidecar gets generation 1. */
-    ck_row(finish_job() == (row->changes ? 0 : 1));
+    if (row->tags_change)
+        store_sidecar(sidecar_generation);
+    uint64_t removed = finish_job();
+    ck_row(removed == (row->tags_change ? 0 : 1));
 }
 END_TEST
 
-START_TEST(a_version_stays_if_it_has_become_one_to_keep)
+/* The positions in job.entries of the three newer versions. */
+enum { CURRENT, NULL_VERSION, SECOND_NONCURRENT };
+
+/* Adds four versions and a rule that keeps two noncurrent versions, so the oldest version has
+ * expired. The job then lists all four, and pauses. */
+static void start_job_that_would_remove_the_oldest_of_four(void)
 {
-    /* The rule keeps two noncurrent versions, so the oldest of four has expired. The second newest
-     * is the null version, which is written while versioning is suspended. */
-    for (int i = 0; i < 4; i++)
-        add_version(i == 2 ? VERSIONING_SUSPENDED : VERSIONING_ENABLED);
-    add_rule()->noncurrent_kept = 2;
+    add_version(VERSIONING_ENABLED);
+    add_version(VERSIONING_ENABLED);
+    add_version(VERSIONING_SUSPENDED); /* S3 calls this the null version. */
+    add_version(VERSIONING_ENABLED);
+    struct lifecycle_rule *rule = add_rule();
+    rule->noncurrent_kept = 2;
     start_job();
+}
 
-    /* A client deletes one of the three newer versions, or replaces the null version. */
-    if (_i < 3) {
-        const struct edit_operation op = {.version = job.entries[_i].version};
-        ck_assert_int_eq(run(&delete_flow, op), ST_OK);
-    } else if (_i == 3) {
-        world.settings.versioning = VERSIONING_SUSPENDED;
-        ck_assert_int_eq(run(&delete_flow, (struct edit_operation){0}), ST_OK);
-    }
+static void client_deletes_version(size_t position)
+{
+    const struct edit_operation op = {.version = job.entries[position].version};
+    ck_assert_int_eq(run(&delete_flow, op), ST_OK);
+}
 
-    /* The oldest version is removed only if no client has interfered (4). */
-    ck_assert_uint_eq(finish_job(), _i == 4);
+START_TEST(the_oldest_version_is_removed_if_no_client_interferes)
+{
+    start_job_that_would_remove_the_oldest_of_four();
+
+    ck_assert_uint_eq(finish_job(), 1);
+}
+END_TEST
+
+START_TEST(the_oldest_version_stays_if_a_client_deletes_the_current_version)
+{
+    start_job_that_would_remove_the_oldest_of_four();
+
+    client_deletes_version(CURRENT);
+
+    ck_assert_uint_eq(finish_job(), 0);
+}
+END_TEST
+
+START_TEST(the_oldest_version_stays_if_a_client_deletes_the_null_version)
+{
+    start_job_that_would_remove_the_oldest_of_four();
+
+    client_deletes_version(NULL_VERSION);
+
+    ck_assert_uint_eq(finish_job(), 0);
+}
+END_TEST
+
+START_TEST(the_oldest_version_stays_if_a_client_deletes_another_kept_version)
+{
+    start_job_that_would_remove_the_oldest_of_four();
+
+    client_deletes_version(SECOND_NONCURRENT);
+
+    ck_assert_uint_eq(finish_job(), 0);
+}
+END_TEST
+
+START_TEST(the_oldest_version_stays_if_a_delete_marker_replaces_the_null_version)
+{
+    start_job_that_would_remove_the_oldest_of_four();
+
+    world.settings.versioning = VERSIONING_SUSPENDED;
+    ck_assert_int_eq(run(&delete_flow, (struct edit_operation){0}), ST_OK);
+
+    ck_assert_uint_eq(finish_job(), 0);
 }
 END_TEST
 
@@ -242,20 +332,28 @@ START_TEST(the_job_continues_after_its_own_deletions)
     for (int i = 0; i < VERSIONS_MAX; i++)
         add_version(VERSIONING_ENABLED);
     job.entries[1].size = 100;
-    add_rule()->noncurrent_kept = 2;
-    struct lifecycle_rule *large = add_rule();
-    large->size_min = 10;
-    large->noncurrent_days = 1;
+    struct lifecycle_rule *keep_two = add_rule();
+    keep_two->noncurrent_kept = 2;
+    struct lifecycle_rule *expire_large = add_rule();
+    expire_large->size_min = 10;
+    expire_large->noncurrent_days = 1;
+
     start_job();
+
     ck_assert_uint_eq(finish_job(), 2);
 }
 END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{a_version_stays_if_its_tags_have_changed, TAG_RACES},
-                                   {a_version_stays_if_it_has_become_one_to_keep, 5},
-                                   {the_job_continues_after_its_own_deletions, 1},
-                                   {NULL, 0}};
+    const struct played tests[] = {
+        {a_version_stays_if_its_tags_have_changed, ROW_COUNT(tag_races)},
+        {the_oldest_version_is_removed_if_no_client_interferes, 1},
+        {the_oldest_version_stays_if_a_client_deletes_the_current_version, 1},
+        {the_oldest_version_stays_if_a_client_deletes_the_null_version, 1},
+        {the_oldest_version_stays_if_a_client_deletes_another_kept_version, 1},
+        {the_oldest_version_stays_if_a_delete_marker_replaces_the_null_version, 1},
+        {the_job_continues_after_its_own_deletions, 1},
+        {NULL, 0}};
     return play_all("master_lifecycle", tests, setup, teardown);
 }

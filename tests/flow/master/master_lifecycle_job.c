@@ -1,11 +1,10 @@
 /*
- * The order in which the lifecycle job visits the buckets "a", "b" and "c".
+ * Tests the order in which the lifecycle job visits the buckets "a", "b" and "c".
  *
  * The job visits each bucket that has rules once an hour, and when its settings change. A visit
  * lists the bucket in pages, and the trace has "a0" for page 0 of the bucket "a". That bucket has
- * five pages, and the others have two. Each test begins while only "a" has rules, and after its
- * first two pages are done. ck_trace() compares the calls that the fakes have noted since the
- * previous comparison.
+ * five pages, and the others have two. No bucket has rules until the test sets them. ck_trace()
+ * compares the calls that the fakes have noted since the previous comparison.
  */
 #include "master/buckets/table.h"
 #include "master/s3/lifecycle/lifecycle_job.h"
@@ -13,14 +12,16 @@
 #include "tests/flow/fakes/fake_loop.h"
 #include "tests/flow/fakes/fake_master.h"
 
-enum { BUCKETS = 3, TICK_MS = 500, HOUR_MS = 3600 * 1000 };
+enum { BUCKET_A, BUCKET_B, BUCKET_C, BUCKETS };
+enum { TICK_MS = 500, HOUR_MS = 3600 * 1000 };
+enum { TICKS_FOR_ALL_PAGES = 20 }; /* The job starts at most one page per tick. */
 
 static struct bucket_settings settings[BUCKETS];
-static unsigned pages[BUCKETS]; /* The number of pages that each bucket has. */
+static const unsigned page_counts[BUCKETS] = {[BUCKET_A] = 5, [BUCKET_B] = 2, [BUCKET_C] = 2};
 static struct buckets table;
 static struct lifecycle *rules;
 static struct lifecycle_job *job;
-static struct lifecycle_page *started;
+static struct lifecycle_page *started_page;
 static bool is_follower;
 
 bool lifecycle_page_may_work(const struct lifecycle_page *page UNUSED)
@@ -56,9 +57,9 @@ void lifecycle_page_start(struct lifecycle_page *page)
     ck_assert_uint_eq(page->before.key.len, number);
     page->after.key.len = number + 1;
     buf_clear(&page->catalog.next);
-    if (number + 1 < pages[page->bucket[0] - 'a'])
+    if (number + 1 < page_counts[page->bucket[0] - 'a'])
         buf_addf(&page->catalog.next, "%lu", number + 1);
-    started = page;
+    started_page = page;
 }
 
 /* Runs the job for `count` ticks, and after each tick completes the page that it has started, if
@@ -67,8 +68,8 @@ static void run_ticks(unsigned count)
 {
     while (count--) {
         time_passes(TICK_MS);
-        struct lifecycle_page *page = started;
-        started = NULL;
+        struct lifecycle_page *page = started_page;
+        started_page = NULL;
         if (page)
             page->done(page->arg);
     }
@@ -92,10 +93,14 @@ static void setup(void)
     for (size_t i = 0; i < BUCKETS; i++) {
         settings[i] = (struct bucket_settings){.bucket = {(char)('a' + i)}};
         table.list->entries[table.list->count++] = &settings[i];
-        pages[i] = i ? 2 : 5;
     }
     job = lifecycle_job_new(&fake_worker);
-    set_rules(0, rules);
+}
+
+/* Leaves the job in the middle of a visit. */
+static void visit_two_pages_of_bucket_a(void)
+{
+    set_rules(BUCKET_A, rules);
     run_ticks(2);
     ck_trace("a0 a1 ");
 }
@@ -109,50 +114,60 @@ static void teardown(void)
 
 START_TEST(buckets_take_turns)
 {
-    set_rules(1, rules);
-    set_rules(2, rules);
-    run_ticks(20);
+    visit_two_pages_of_bucket_a();
+
+    set_rules(BUCKET_B, rules);
+    set_rules(BUCKET_C, rules);
+    run_ticks(TICKS_FOR_ALL_PAGES);
     ck_trace("b0 c0 a2 b1 c1 a3 a4 ");
 
     /* A change causes another visit to that bucket only. */
-    set_rules(2, rules);
-    run_ticks(20);
+    set_rules(BUCKET_C, rules);
+    run_ticks(TICKS_FOR_ALL_PAGES);
     ck_trace("c0 c1 ");
 
     /* After an hour, all buckets are visited again. */
     time_passes(HOUR_MS);
-    run_ticks(20);
+    run_ticks(TICKS_FOR_ALL_PAGES);
     ck_trace("a0 b0 c0 a1 b1 c1 a2 a3 a4 ");
 }
 END_TEST
 
-START_TEST(new_rules_apply_to_the_pages_that_are_done)
+START_TEST(rules_that_change_during_a_visit_cause_a_second_visit)
 {
-    set_rules(0, rules);
-    run_ticks(20);
+    visit_two_pages_of_bucket_a();
+
+    set_rules(BUCKET_A, rules);
+    run_ticks(TICKS_FOR_ALL_PAGES);
     ck_trace("a2 a3 a4 a0 a1 a2 a3 a4 ");
 }
 END_TEST
 
 START_TEST(a_visit_ends_when_its_rules_are_removed)
 {
-    set_rules(0, NULL);
-    run_ticks(20);
+    visit_two_pages_of_bucket_a();
+
+    set_rules(BUCKET_A, NULL);
+    run_ticks(TICKS_FOR_ALL_PAGES);
     ck_trace("");
 }
 END_TEST
 
 START_TEST(a_master_that_leads_again_starts_over)
 {
+    visit_two_pages_of_bucket_a();
+
     is_follower = true;
     run_ticks(2);
     ck_trace("");
+
     is_follower = false;
-    run_ticks(20);
+    run_ticks(TICKS_FOR_ALL_PAGES);
     ck_trace("a0 a1 a2 a3 a4 ");
 
     /* No further visit begins until an hour has passed. */
-    time_passes(HOUR_MS - 30 * TICK_MS);
+    const unsigned ticks_so_far_at_most = 30;
+    time_passes(HOUR_MS - ticks_so_far_at_most * TICK_MS);
     ck_trace("");
 }
 END_TEST
@@ -160,7 +175,7 @@ END_TEST
 int main(void)
 {
     const struct played tests[] = {{buckets_take_turns, 1},
-                                   {new_rules_apply_to_the_pages_that_are_done, 1},
+                                   {rules_that_change_during_a_visit_cause_a_second_visit, 1},
                                    {a_visit_ends_when_its_rules_are_removed, 1},
                                    {a_master_that_leads_again_starts_over, 1},
                                    {NULL, 0}};

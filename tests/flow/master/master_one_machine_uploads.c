@@ -1,5 +1,5 @@
 /*
- * These tests check when an upload that only one machine has stored may be published. The machines
+ * Tests when an upload that only one machine has stored may be published. The machines
  * "a" and "b" have two volumes each, "c" has one, and all three run a master.
  *
  * An orchestrator such as Kubernetes could wipe that machine before it notices the risk. The upload
@@ -13,17 +13,32 @@
 #include "master/config.h"
 #include "master/context.h"
 #include "tests/unit/master/volumes/volumes_fixture.h"
+#include "tests/unit/rows.h"
+
+enum {
+    REQUIRED_FAILURE_MS = 38000,
+    LONG_ENOUGH_MS = REQUIRED_FAILURE_MS + 2000,
+    TOO_SHORT_MS = REQUIRED_FAILURE_MS - 8000,
+    SENT_WARNING_MS = 10000,    /* The leader warns for this long after the last upload. */
+    RECEIVED_WARNING_MS = 6000, /* A master counts as warned for this long. */
+};
 
 static const char *const masters[] = {"a:3000", "b:3000", "c:3000"};
-static const char *const on_a[] = {"a:1", "a:2"}, *const on_b[] = {"b:1", "b:2"};
+
+/* The volumes that have stored an upload. */
+static const char *const on_a[] = {"a:1", "a:2"};
+static const char *const on_b[] = {"b:1", "b:2"};
+static const char *const on_a_and_c[] = {"a:1", "c:1"};
+
 static const struct config config = {.replicas = 2, .min_replicas = 2};
 static struct master master = {.config = &config};
 
 bool cluster_running_master(struct cluster *cluster UNUSED, size_t i, struct cluster_master *peer)
 {
-    if (i < 3)
-        (void)snprintf(peer->address, sizeof peer->address, "%s", masters[i]);
-    return i < 3;
+    if (i >= (size_t)ROW_COUNT(masters))
+        return false;
+    (void)snprintf(peer->address, sizeof peer->address, "%s", masters[i]);
+    return true;
 }
 
 static void setup(void)
@@ -31,13 +46,14 @@ static void setup(void)
     const char *const names[] = {"a:1", "a:2", "b:1", "b:2", "c:1"};
     be_quiet();
     fake_now += 3600000; /* Any warning of an earlier test has ended. */
-    master.volumes = volumes = volumes_new(1, 600000);
-    for (size_t i = 0; i < 5; i++) {
+    volumes = volumes_new(1, 600000);
+    master.volumes = volumes;
+    for (size_t i = 0; i < (size_t)ROW_COUNT(names); i++) {
         struct volume_facts facts;
         ck_assert(!volumes_facts(volumes, names[i], &facts));
-        facts.zoning.zone[0] = names[i][0];
+        facts.zoning.zone[0] = names[i][0]; /* The zone is the name of the machine. */
         ck_assert_int_eq(volumes_set(volumes, names[i], &facts), ST_OK);
-        (void)checked(i, "");
+        (void)checked(i, ""); /* The volume passes a health check. */
     }
 }
 
@@ -47,32 +63,46 @@ static enum one_machine_verdict judge(struct one_machine_upload *upload,
     return one_machine_judge(&master, upload, locations, 2);
 }
 
-START_TEST(an_upload_waits_until_a_probe_has_failed_long_enough)
+START_TEST(an_upload_on_two_machines_is_published_at_once)
 {
     struct one_machine_upload upload = {0};
 
-    /* An upload that two machines have stored is published at once. */
-    ck_assert_int_eq(judge(&upload, (const char *[]){"a:1", "c:1"}), ONE_MACHINE_PUBLISH);
+    ck_assert_int_eq(judge(&upload, on_a_and_c), ONE_MACHINE_PUBLISH);
+
     ck_assert(!one_machine_warns(&master, "b:3000"));
+}
+END_TEST
 
-    /* An upload that only "a" has stored waits, and only the other machines are warned. */
+START_TEST(an_upload_on_one_machine_waits_and_only_other_machines_are_warned)
+{
+    struct one_machine_upload upload = {0};
+
     ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_WAIT);
-    ck_assert(one_machine_warns(&master, "b:3000") && !one_machine_warns(&master, "a:3000"));
 
-    /* It is published once a reply reports a failing probe for 40 seconds, but not for 30
-     * seconds. */
+    ck_assert(one_machine_warns(&master, "b:3000"));
+    ck_assert(!one_machine_warns(&master, "a:3000"));
+    one_machine_release();
+}
+END_TEST
+
+START_TEST(an_upload_is_published_only_while_a_reply_reports_a_long_failure)
+{
+    struct one_machine_upload upload = {0};
+    ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_WAIT);
     fake_now += 45000;
-    one_machine_note_reply(30000);
+
+    one_machine_note_reply(TOO_SHORT_MS);
     ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_WAIT);
-    one_machine_note_reply(40000);
+
+    one_machine_note_reply(LONG_ENOUGH_MS);
     ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_PUBLISH);
 
     fake_now += 15000; /* The reply is out of date, and the upload has waited for 60 seconds. */
     ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_FAIL);
 
-    /* The warning ends 10 seconds after the last upload. */
+    /* The warning ends some time after the last upload. */
     one_machine_release();
-    fake_now += 15000;
+    fake_now += SENT_WARNING_MS + 5000;
     ck_assert(!one_machine_warns(&master, "b:3000"));
 }
 END_TEST
@@ -80,19 +110,23 @@ END_TEST
 /* The reply may have come from "b", whose own failing probe does not keep it from being wiped. */
 START_TEST(a_reply_counts_only_for_the_machine_of_its_warning)
 {
-    struct one_machine_upload first = {0}, second = {0};
-    ck_assert_int_eq(judge(&first, on_a), ONE_MACHINE_WAIT);
-    one_machine_note_reply(40000);
-    ck_assert_int_eq(judge(&second, on_b), ONE_MACHINE_FAIL);
-    ck_assert(!second.keeps_warning && one_machine_warns(&master, "b:3000"));
-    ck_assert_int_eq(judge(&first, on_a), ONE_MACHINE_PUBLISH);
+    struct one_machine_upload upload_on_a = {0}, upload_on_b = {0};
+    ck_assert_int_eq(judge(&upload_on_a, on_a), ONE_MACHINE_WAIT);
+    one_machine_note_reply(LONG_ENOUGH_MS);
+
+    /* The upload on "b" can neither use that reply nor take over the warning about "a". */
+    ck_assert_int_eq(judge(&upload_on_b, on_b), ONE_MACHINE_FAIL);
+    ck_assert(!upload_on_b.keeps_warning);
+    ck_assert(one_machine_warns(&master, "b:3000"));
+    ck_assert_int_eq(judge(&upload_on_a, on_a), ONE_MACHINE_PUBLISH);
     one_machine_release();
 
     /* Once the first upload has ended, a new warning about "b" begins, without the old reply. */
-    ck_assert_int_eq(judge(&second, on_b), ONE_MACHINE_WAIT);
-    ck_assert(one_machine_warns(&master, "a:3000") && !one_machine_warns(&master, "b:3000"));
+    ck_assert_int_eq(judge(&upload_on_b, on_b), ONE_MACHINE_WAIT);
+    ck_assert(one_machine_warns(&master, "a:3000"));
+    ck_assert(!one_machine_warns(&master, "b:3000"));
     one_machine_note_reply(0);
-    ck_assert_int_eq(judge(&second, on_b), ONE_MACHINE_WAIT);
+    ck_assert_int_eq(judge(&upload_on_b, on_b), ONE_MACHINE_WAIT);
     one_machine_release();
 }
 END_TEST
@@ -103,7 +137,8 @@ START_TEST(an_upload_fails_if_its_machine_was_wiped_meanwhile)
     struct one_machine_upload upload = {0};
     ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_WAIT);
 
-    for (size_t i = 0; i < 2; i++) {
+    /* Both disks of "a" are replaced, and their volumes are up. */
+    for (int i = 0; i < ROW_COUNT(on_a); i++) {
         struct volume_facts facts;
         ck_assert(volumes_facts(volumes, on_a[i], &facts));
         facts.replaced_ms = loop_wall_ms();
@@ -111,7 +146,7 @@ START_TEST(an_upload_fails_if_its_machine_was_wiped_meanwhile)
         ck_state(on_a[i], VOLUME_UP);
     }
 
-    one_machine_note_reply(40000);
+    one_machine_note_reply(LONG_ENOUGH_MS);
     ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_FAIL);
     one_machine_release();
 }
@@ -122,7 +157,7 @@ START_TEST(a_warning_without_a_reply_counts_after_38_seconds)
 {
     struct one_machine_upload upload = {0};
     ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_WAIT);
-    fake_now += 37999;
+    fake_now += REQUIRED_FAILURE_MS - 1;
     ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_WAIT);
     fake_now++;
     ck_assert_int_eq(judge(&upload, on_a), ONE_MACHINE_PUBLISH);
@@ -130,33 +165,43 @@ START_TEST(a_warning_without_a_reply_counts_after_38_seconds)
     /* The warning lasts for 10 more seconds. A machine without volumes, such as "d", is not
      * warned. */
     one_machine_release();
-    fake_now += 9999;
-    ck_assert(one_machine_warns(&master, "b:3000") && !one_machine_warns(&master, "d:3000"));
+    fake_now += SENT_WARNING_MS - 1;
+    ck_assert(one_machine_warns(&master, "b:3000"));
+    ck_assert(!one_machine_warns(&master, "d:3000"));
 }
 END_TEST
 
-/* A received warning lasts for 6 seconds. The argument of one_machine_note_probe() says whether the
- * probe passes. */
 START_TEST(a_warned_master_reports_only_an_unbroken_failure)
 {
+    const bool probe_passes = true;
+    const bool probe_fails = false;
     one_machine_note_warning();
-    one_machine_note_probe(false);
-    fake_now += 5999;
-    one_machine_note_probe(false);
-    ck_assert(one_machine_is_warned() && one_machine_failing_ms() == 5999);
-    one_machine_note_probe(true);
+
+    /* The probe fails until the last millisecond of the warning. */
+    one_machine_note_probe(probe_fails);
+    fake_now += RECEIVED_WARNING_MS - 1;
+    one_machine_note_probe(probe_fails);
+    ck_assert(one_machine_is_warned());
+    ck_assert_uint_eq(one_machine_failing_ms(), RECEIVED_WARNING_MS - 1);
+
+    /* The probe passes once, and the warning ends. */
+    one_machine_note_probe(probe_passes);
     fake_now++;
-    ck_assert(!one_machine_is_warned() && !one_machine_failing_ms());
+    ck_assert(!one_machine_is_warned());
+    ck_assert_uint_eq(one_machine_failing_ms(), 0);
 }
 END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{an_upload_waits_until_a_probe_has_failed_long_enough, 1},
-                                   {a_reply_counts_only_for_the_machine_of_its_warning, 1},
-                                   {an_upload_fails_if_its_machine_was_wiped_meanwhile, 1},
-                                   {a_warning_without_a_reply_counts_after_38_seconds, 1},
-                                   {a_warned_master_reports_only_an_unbroken_failure, 1},
-                                   {NULL, 0}};
+    const struct played tests[] = {
+        {an_upload_on_two_machines_is_published_at_once, 1},
+        {an_upload_on_one_machine_waits_and_only_other_machines_are_warned, 1},
+        {an_upload_is_published_only_while_a_reply_reports_a_long_failure, 1},
+        {a_reply_counts_only_for_the_machine_of_its_warning, 1},
+        {an_upload_fails_if_its_machine_was_wiped_meanwhile, 1},
+        {a_warning_without_a_reply_counts_after_38_seconds, 1},
+        {a_warned_master_reports_only_an_unbroken_failure, 1},
+        {NULL, 0}};
     return play_all("master_one_machine_uploads", tests, setup, no_volumes);
 }

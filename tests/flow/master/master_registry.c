@@ -1,10 +1,10 @@
 /*
- * Changes to volumes run one at a time, and each sees the result of the previous change.
+ * Tests that changes to volumes run one at a time, and that each sees the result of the last.
  *
  * The registry stores the facts about each volume in the index. The store begins with the volume
  * "v1:1", and the wall clock always shows 7. A commit stays in progress until the test calls
  * index_commits(). The trace has "decide" when a change sees the facts, "commit" when it begins to
- * store them, and "done:1" or "done:0" when it succeeds or fails.
+ * store them, and "succeeded" or "failed" when it ends.
  */
 #include "master/volumes/registry.h"
 #include "tests/flow/fakes/fake_members.h"
@@ -28,98 +28,116 @@ uint64_t loop_wall_ms(void)
     return 7;
 }
 
-static void messages_arrive(void)
+static void deliver_refusals(void)
 {
     for (size_t i = 0; i < message_count; i++)
         messages[i]->fn(messages[i]->arg);
     message_count = 0;
 }
 
-enum what { DRAIN, KEEP, REMOVE, REFUSE };
+enum decision { DRAIN, STOP_DRAINING, REMOVE, REFUSE };
 
-struct asked {
+struct seen_facts {
+    bool known, draining, removed;
+};
+
+/* A change that a test submits, and what has become of it. */
+struct submission {
     struct registry_change change;
-    enum what what;
-    unsigned answers;
+    enum decision decision;
+    unsigned ends;
     enum status st;
-    /* The facts at the time of the decision, as digits for known, draining and removed. For
-     * example, "110" is a known volume that is draining. */
-    char saw[8];
+    /* What the change saw when it decided. */
+    bool has_decided;
+    struct seen_facts saw;
 };
 
 static enum status decide(void *arg, bool known, struct volume_facts *facts)
 {
-    struct asked *asked = arg;
-    (void)snprintf(asked->saw, sizeof asked->saw, "%d%d%d", known, facts->draining, facts->removed);
+    struct submission *submission = arg;
+    submission->has_decided = true;
+    submission->saw =
+        (struct seen_facts){.known = known, .draining = facts->draining, .removed = facts->removed};
     note("decide");
-    if (asked->what == REFUSE)
+    if (submission->decision == REFUSE)
         return ST_CONFLICT;
-    if (asked->what == REMOVE)
+    if (submission->decision == REMOVE)
         facts->removed = true;
     else
-        facts->draining = asked->what == DRAIN;
+        facts->draining = submission->decision == DRAIN;
     return ST_OK;
 }
 
 static void done(void *arg, enum status st)
 {
-    struct asked *asked = arg;
-    asked->answers++;
-    asked->st = st;
-    note("done:%d", st == ST_OK);
+    struct submission *submission = arg;
+    submission->ends++;
+    submission->st = st;
+    note("%s", st == ST_OK ? "succeeded" : "failed");
 }
 
-static void submit(struct asked *asked, const char *name, enum what what)
+static void submit(struct submission *submission, const char *name, enum decision decision)
 {
-    memset(asked, 0, sizeof *asked);
-    asked->what = what;
-    (void)snprintf(asked->change.name, sizeof asked->change.name, "%s", name);
-    asked->change.decide = decide;
-    asked->change.done = done;
-    asked->change.arg = asked;
-    registry_submit(fake_master.registry, &asked->change);
-    ck_assert_uint_eq(asked->answers, 0);
+    memset(submission, 0, sizeof *submission);
+    submission->decision = decision;
+    (void)snprintf(submission->change.name, sizeof submission->change.name, "%s", name);
+    submission->change.decide = decide;
+    submission->change.done = done;
+    submission->change.arg = submission;
+    registry_submit(fake_master.registry, &submission->change);
+    ck_assert_uint_eq(submission->ends, 0);
 }
 
-static struct asked one, two, three;
+static void assert_saw(const struct submission *submission, struct seen_facts expected)
+{
+    ck_assert(submission->has_decided);
+    ck_assert_int_eq(submission->saw.known, expected.known);
+    ck_assert_int_eq(submission->saw.draining, expected.draining);
+    ck_assert_int_eq(submission->saw.removed, expected.removed);
+}
+
+static struct submission first, second, third;
 
 static void setup(void)
 {
     members_begin();
     member_is("v1:1", ID_A, "");
     message_count = 0;
-    one = two = three = (struct asked){0};
+    first = (struct submission){0};
+    second = (struct submission){0};
+    third = (struct submission){0};
 }
 
 static void teardown(void)
 {
-    registry_change_free(&one.change);
-    registry_change_free(&two.change);
-    registry_change_free(&three.change);
+    registry_change_free(&first.change);
+    registry_change_free(&second.change);
+    registry_change_free(&third.change);
     members_end();
 }
 
 START_TEST(each_change_sees_the_result_of_the_previous_change)
 {
     /* Only the first of three changes begins. */
-    submit(&one, "v1:1", DRAIN);
-    submit(&two, "v1:1", REMOVE);
-    submit(&three, "v1:1", KEEP);
+    submit(&first, "v1:1", DRAIN);
+    submit(&second, "v1:1", REMOVE);
+    submit(&third, "v1:1", STOP_DRAINING);
     ck_trace("decide commit ");
 
     /* The second change sees the drain. */
     index_commits();
     ck_assert(facts_of("v1:1").draining);
-    ck_trace("decide commit done:1 ");
-    ck_assert_str_eq(two.saw, "110");
+    ck_trace("decide commit succeeded ");
+    assert_saw(&second, (struct seen_facts){.known = true, .draining = true, .removed = false});
 
     /* The third change sees the removal. */
     index_commits();
     index_commits();
-    ck_assert_str_eq(three.saw, "111");
-    ck_trace("decide commit done:1 done:1 ");
+    assert_saw(&third, (struct seen_facts){.known = true, .draining = true, .removed = true});
+    ck_trace("decide commit succeeded succeeded ");
     ck_index("v1:1={\"id\":\"" ID_A "\",\"added\":7,\"removed\":true}", "");
-    ck_assert(facts_of("v1:1").removed && !facts_of("v1:1").draining);
+    ck_assert(facts_of("v1:1").removed);
+    ck_assert(!facts_of("v1:1").draining);
 }
 END_TEST
 
@@ -128,14 +146,17 @@ START_TEST(a_failed_change_is_skipped)
 {
     fake_index.fail_at = 1;
     fake_index.fail_with = ST_NO_SPACE;
-    submit(&one, "v1:1", DRAIN);
-    submit(&two, "v1:1", REMOVE);
+    submit(&first, "v1:1", DRAIN);
+    submit(&second, "v1:1", REMOVE);
+
+    /* The first commit fails, so the second change sees no drain. */
     index_commits();
-    ck_assert_int_eq(one.st, ST_NO_SPACE);
+    ck_assert_int_eq(first.st, ST_NO_SPACE);
     ck_assert(!facts_of("v1:1").draining);
-    ck_assert_str_eq(two.saw, "100");
+    assert_saw(&second, (struct seen_facts){.known = true, .draining = false, .removed = false});
+
     index_commits();
-    ck_assert_int_eq(two.st, ST_OK);
+    ck_assert_int_eq(second.st, ST_OK);
     ck_index("v1:1={\"id\":\"" ID_A "\",\"added\":7,\"removed\":true}", "");
 }
 END_TEST
@@ -143,35 +164,37 @@ END_TEST
 START_TEST(a_refused_change_is_skipped)
 {
     /* A refused change commits nothing, and does not hold up the next change. */
-    submit(&one, "v1:1", REFUSE);
+    submit(&first, "v1:1", REFUSE);
     ck_trace("decide ");
-    submit(&two, "v1:1", DRAIN);
-    submit(&three, "v1:1", REFUSE);
+    submit(&second, "v1:1", DRAIN);
+    submit(&third, "v1:1", REFUSE);
     ck_trace("decide commit ");
-    messages_arrive();
-    ck_assert_uint_eq(one.answers, 1);
-    ck_assert_int_eq(one.st, ST_CONFLICT);
+    deliver_refusals();
+    ck_assert_uint_eq(first.ends, 1);
+    ck_assert_int_eq(first.st, ST_CONFLICT);
 
     /* The same holds for a change that is refused after it has waited. */
     index_commits();
-    ck_assert_str_eq(three.saw, "110");
-    messages_arrive();
-    ck_assert_int_eq(three.st, ST_CONFLICT);
-    ck_trace("done:0 decide done:1 done:0 ");
+    assert_saw(&third, (struct seen_facts){.known = true, .draining = true, .removed = false});
+    deliver_refusals();
+    ck_assert_int_eq(third.st, ST_CONFLICT);
+    ck_trace("failed decide succeeded failed ");
 
-    submit(&one, "v1:1", KEEP); /* Later changes still work. */
+    submit(&first, "v1:1", STOP_DRAINING); /* Later changes still work. */
     ck_trace("decide commit ");
     index_commits();
 }
 END_TEST
 
-/* A change in progress does not undo an ID that a health check has seen meanwhile. */
-START_TEST(an_identity_that_is_seen_meanwhile_stays)
+START_TEST(a_change_keeps_an_id_that_a_health_check_has_seen_meanwhile)
 {
-    member_is("v2:1", "", "");
-    submit(&one, "v2:1", DRAIN);
-    member_answers(1, ID_B); /* The volume with the index 1 is v2. */
+    const size_t position_of_v2 = 1;
+    member_is("v2:1", "", ""); /* Its ID is not known yet. */
+    submit(&first, "v2:1", DRAIN);
+
+    member_answers(position_of_v2, ID_B);
     index_commits();
+
     ck_assert_str_eq(facts_of("v2:1").id, ID_B);
     ck_assert(facts_of("v2:1").draining);
 }
@@ -179,9 +202,10 @@ END_TEST
 
 START_TEST(an_unknown_volume_is_added_after_the_commit)
 {
-    submit(&one, "v5:1", DRAIN);
-    ck_assert_str_eq(one.saw, "000");
+    submit(&first, "v5:1", DRAIN);
+    assert_saw(&first, (struct seen_facts){.known = false, .draining = false, .removed = false});
     ck_assert_uint_eq(volumes_count(members), 1);
+
     index_commits();
     ck_assert_uint_eq(volumes_count(members), 2);
     ck_index("v5:1={\"id\":\"\",\"added\":7,\"draining\":true,\"fresh\":true}", "");
@@ -193,21 +217,23 @@ static void play_without_memory(unsigned k)
 {
     setup();
     memory_arm(k);
-    submit(&one, "v5:1", DRAIN);
-    submit(&two, "v1:1", DRAIN);
+    submit(&first, "v5:1", DRAIN);
+    submit(&second, "v1:1", DRAIN);
     while (fake_index.pending)
         index_commits();
-    messages_arrive();
-    memory.left = 0;
-    ck_assert_uint_eq(one.answers, 1);
-    ck_assert_uint_eq(two.answers, 1);
-    ck_assert_int_eq(facts_of("v5:1").draining, one.st == ST_OK);
-    ck_assert_int_eq(facts_of("v1:1").draining, two.st == ST_OK);
-    ck_assert_int_eq(one.st || two.st, memory.failed);
+    deliver_refusals();
+    memory.left = 0; /* Allocations succeed again. */
+
+    ck_assert_uint_eq(first.ends, 1);
+    ck_assert_uint_eq(second.ends, 1);
+    ck_assert_int_eq(facts_of("v5:1").draining, first.st == ST_OK);
+    ck_assert_int_eq(facts_of("v1:1").draining, second.st == ST_OK);
+    bool a_change_failed = first.st != ST_OK || second.st != ST_OK;
+    ck_assert_int_eq(a_change_failed, memory.failed);
     teardown();
 }
 
-START_TEST(memory_may_run_out_anywhere)
+START_TEST(a_change_is_applied_only_if_none_of_its_allocations_fails)
 {
     teardown(); /* Each round of the sweep has its own setup and teardown. */
     memory_sweep(play_without_memory);
@@ -220,9 +246,9 @@ int main(void)
     const struct played tests[] = {{each_change_sees_the_result_of_the_previous_change, 1},
                                    {a_failed_change_is_skipped, 1},
                                    {a_refused_change_is_skipped, 1},
-                                   {an_identity_that_is_seen_meanwhile_stays, 1},
+                                   {a_change_keeps_an_id_that_a_health_check_has_seen_meanwhile, 1},
                                    {an_unknown_volume_is_added_after_the_commit, 1},
-                                   {memory_may_run_out_anywhere, 1},
+                                   {a_change_is_applied_only_if_none_of_its_allocations_fails, 1},
                                    {NULL, 0}};
     return play_all("master_registry", tests, setup, teardown);
 }

@@ -1,5 +1,5 @@
 /*
- * A lookup asks the replicas for metadata that the index lacks, and never loses a version's lock.
+ * Tests that a lookup which gets the metadata from the replicas never loses a version's lock.
  *
  * The index has the record of an object with three replicas, but not its metadata. Each replica
  * votes with the headers of its response to a HEAD. If the replicas may have lost the lock of a
@@ -38,42 +38,72 @@ enum bucket { LOCKING, PLAIN, UNKNOWN };
 static const struct row {
     const char *name;
     enum replica replicas[3];
-    enum bucket bucket;
-    enum status status;
+    enum bucket bucket; /* LOCKING by default. */
     bool is_unversioned;
-    /* The result has a legal hold, has a retention, and is to be saved in the index. */
-    bool is_held, is_retained, is_saved;
+
+    /* The expected result of the lookup. */
+    enum status status;
+    bool has_legal_hold;
+    bool has_retention;
+    bool is_saved; /* The lookup tries to save the result in the index. */
 } rows[] = {
-    {"one replica has the lock", {BARE, COMPLIANCE, BARE}, .is_retained = true, .is_saved = true},
-    {"all replicas are bare", {BARE, BARE, BARE}, .is_held = true, .is_saved = true},
-    {"the last replica is bare", {BARE, MISSING, MISSING}, .is_held = true, .is_saved = true},
-    {"the locks differ",
-     {COMPLIANCE, GOVERNANCE, MISSING},
-     .is_held = true,
-     .is_retained = true,
+    {.name = "one replica has the lock",
+     .replicas = {BARE, COMPLIANCE, BARE},
+     .has_retention = true,
      .is_saved = true},
-    {"a failing replica may have the lock", {BARE, BARE, FAILING}, .status = ST_UNAVAILABLE},
-    {"the settings are unknown", {BARE, BARE, BARE}, UNKNOWN, .status = ST_UNAVAILABLE},
-    {"a certain lock needs no settings",
-     {COMPLIANCE},
-     UNKNOWN,
-     .is_retained = true,
+    {.name = "all replicas are bare",
+     .replicas = {BARE, BARE, BARE},
+     .has_legal_hold = true,
      .is_saved = true},
-    {"the bucket has no object lock", {BARE, BARE, BARE}, PLAIN, .is_saved = true},
-    {"the object is no version", {BARE, BARE, BARE}, .is_unversioned = true, .is_saved = true},
-    {"one vote is not final", {COMPLIANCE, BARE, FAILING}, .is_retained = true},
-    {"two votes are final",
-     {COMPLIANCE, COMPLIANCE, FAILING},
-     .is_retained = true,
+    {.name = "the last replica is bare",
+     .replicas = {BARE, MISSING, MISSING},
+     .has_legal_hold = true,
      .is_saved = true},
-    {"a dispute is not final", {COMPLIANCE, GOVERNANCE, FAILING}, PLAIN, .is_retained = true},
-    {"the file may be truncated", {UNVERIFIED}, .bucket = PLAIN},
-    {"no replica responds", {FAILING, FAILING, FAILING}, .status = ST_UNAVAILABLE},
+    {.name = "the locks differ",
+     .replicas = {COMPLIANCE, GOVERNANCE, MISSING},
+     .has_legal_hold = true,
+     .has_retention = true,
+     .is_saved = true},
+    {.name = "a failing replica may have the lock",
+     .replicas = {BARE, BARE, FAILING},
+     .status = ST_UNAVAILABLE},
+    {.name = "the settings are unknown",
+     .replicas = {BARE, BARE, BARE},
+     .bucket = UNKNOWN,
+     .status = ST_UNAVAILABLE},
+    {.name = "a certain lock needs no settings",
+     .replicas = {COMPLIANCE},
+     .bucket = UNKNOWN,
+     .has_retention = true,
+     .is_saved = true},
+    {.name = "the bucket has no object lock",
+     .replicas = {BARE, BARE, BARE},
+     .bucket = PLAIN,
+     .is_saved = true},
+    {.name = "the object is no version",
+     .replicas = {BARE, BARE, BARE},
+     .is_unversioned = true,
+     .is_saved = true},
+    {.name = "one vote is not final",
+     .replicas = {COMPLIANCE, BARE, FAILING},
+     .has_retention = true},
+    {.name = "two votes are final",
+     .replicas = {COMPLIANCE, COMPLIANCE, FAILING},
+     .has_retention = true,
+     .is_saved = true},
+    {.name = "a dispute is not final",
+     .replicas = {COMPLIANCE, GOVERNANCE, FAILING},
+     .bucket = PLAIN,
+     .has_retention = true},
+    {.name = "the file may be truncated", .replicas = {UNVERIFIED}, .bucket = PLAIN},
+    {.name = "no replica responds",
+     .replicas = {FAILING, FAILING, FAILING},
+     .status = ST_UNAVAILABLE},
 };
 
-static const struct row *current;
-static struct http_call_spec pending;
-static enum replica asked;
+static const struct row *current; /* The fakes respond as this row says. */
+static struct http_call_spec pending_head;
+static enum replica asked_replica;
 static bool has_tried_to_save;
 
 /* --- The master --- */
@@ -145,21 +175,30 @@ FAKE(enum volume_kind, volumes_kind, struct volumes *volumes UNUSED, const char 
 FAKE(struct http_call *, volume_request, struct worker *worker UNUSED, const char *location,
      const char *path UNUSED, const struct http_call_spec *spec)
 {
-    asked = current->replicas[*location - 'a'];
-    pending = *spec;
-    return (void *)&pending;
+    asked_replica = current->replicas[*location - 'a']; /* "a:1" is the first replica. */
+    pending_head = *spec;
+    return (void *)&pending_head;
 }
 
 FAKE(int, http_call_status, const struct http_call *call UNUSED)
 {
-    return asked == MISSING ? 404 : asked == FAILING ? 500 : 200;
+    if (asked_replica == MISSING)
+        return 404;
+    if (asked_replica == FAILING)
+        return 500;
+    return 200;
+}
+
+static bool has_attributes(enum replica replica)
+{
+    return replica == COMPLIANCE || replica == GOVERNANCE;
 }
 
 FAKE(const char *, http_call_header, const struct http_call *call UNUSED, const char *name)
 {
-    if (!strcmp(name, "Content-MD5") && asked >= COMPLIANCE)
+    if (!strcmp(name, "Content-MD5") && has_attributes(asked_replica))
         return "336311a016184326ddbdd61edd4eeb52";
-    if (!strcmp(name, HEADER_UNVERIFIED) && asked == UNVERIFIED)
+    if (!strcmp(name, HEADER_UNVERIFIED) && asked_replica == UNVERIFIED)
         return "1";
     return !strcmp(name, "Content-Length") ? "10" : NULL;
 }
@@ -167,14 +206,15 @@ FAKE(const char *, http_call_header, const struct http_call *call UNUSED, const 
 FAKE(void, http_call_each_header, const struct http_call *call UNUSED,
      void (*fn)(void *, const char *, const char *), void *arg)
 {
-    if (asked >= COMPLIANCE)
-        fn(arg, "Larder-Retention",
-           asked == COMPLIANCE ? "COMPLIANCE 99999999999999" : "GOVERNANCE 99999999999999");
+    if (asked_replica == COMPLIANCE)
+        fn(arg, "Larder-Retention", "COMPLIANCE 99999999999999");
+    if (asked_replica == GOVERNANCE)
+        fn(arg, "Larder-Retention", "GOVERNANCE 99999999999999");
 }
 
 /* --- The test --- */
 
-static void found(void *result, enum status st)
+static void store_status(void *result, enum status st)
 {
     *(enum status *)result = st;
 }
@@ -182,6 +222,16 @@ static void found(void *result, enum status st)
 static bool has_header(const struct stored *object, const char *text)
 {
     return object->meta.headers && strstr(object->meta.headers, text);
+}
+
+/* The lookup may send the next HEAD from the callback of the previous HEAD. */
+static void respond_to_all_heads(void)
+{
+    while (pending_head.done) {
+        const struct http_call_spec call = pending_head;
+        pending_head.done = NULL;
+        call.done(call.arg, (void *)&pending_head, ST_OK);
+    }
 }
 
 START_TEST(a_version_whose_lock_is_uncertain_gets_a_legal_hold)
@@ -195,17 +245,12 @@ START_TEST(a_version_whose_lock_is_uncertain_gets_a_legal_hold)
         has_tried_to_save = false;
         ck_row(!key_from_bytes(&object.key, "/b/k", strlen("/b/k")));
 
-        stored_find_eager(&worker, &object, found, &st);
-        /* Respond to each HEAD. The callback may send the next one. */
-        while (pending.done) {
-            const struct http_call_spec call = pending;
-            pending.done = NULL;
-            call.done(call.arg, (void *)&pending, ST_OK);
-        }
+        stored_find_eager(&worker, &object, store_status, &st);
+        respond_to_all_heads();
 
         ck_row(st == row->status);
-        ck_row(has_header(&object, "Larder-Legal-Hold: ON") == row->is_held);
-        ck_row(has_header(&object, "Larder-Retention") == row->is_retained);
+        ck_row(has_header(&object, "Larder-Legal-Hold: ON") == row->has_legal_hold);
+        ck_row(has_header(&object, "Larder-Retention") == row->has_retention);
         ck_row(has_tried_to_save == row->is_saved);
         stored_free(&object);
     }
@@ -215,7 +260,7 @@ END_TEST
 int main(void)
 {
     const TTest *const tests[] = {a_version_whose_lock_is_uncertain_gets_a_legal_hold, NULL};
-    Suite *suite = suite_create("stored");
+    Suite *suite = suite_create("master_stored");
     suite_case(suite, "stored", tests);
     return suite_run(suite);
 }

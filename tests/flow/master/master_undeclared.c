@@ -1,5 +1,5 @@
 /*
- * Which volumes without --encrypted-disks a store refuses, or leaves unclaimed.
+ * Tests which volumes without --encrypted-disks a store refuses, or leaves unclaimed.
  *
  * Such a volume is "undeclared". While a bucket has default encryption, the store refuses to add an
  * undeclared volume. If a new undeclared volume is listed anyway, as with --volumes, the master
@@ -15,54 +15,97 @@
 #include "tests/unit/fake.h"
 #include "tests/unit/rows.h"
 
-/* By default, the second bucket has default encryption, and a blank, undeclared server responds. */
+/* Unless a row says otherwise, the store has the buckets "plain" and "safe", and "safe" has default
+ * encryption. The server is new, blank and undeclared, and it responds. */
 static const struct row {
     const char *name;
+
+    /* The store. */
+    bool no_default_encryption;
+    bool settings_are_incomplete; /* The index was rebuilt a moment ago. */
+    bool others_declare;          /* Another volume has --encrypted-disks. */
+    bool is_restored;             /* The index was restored from a backup. */
+
+    /* The volume server. */
+    bool declares; /* It has --encrypted-disks. */
+    bool is_down;
+    bool is_owned;         /* Its disk has an owner. */
+    bool reports_no_owner; /* Its response says nothing about owners. */
+
+    /* What the index knows about the volume. */
+    bool was_claimed;
+    bool was_replaced;
+    bool has_other_id; /* The ID in the index differs from the server's. */
+
+    /* The expected results. */
     const char *refusal; /* A part of the reason for refusing to add the server, or NULL. */
-    bool is_held;        /* The master is expected to hold the volume. */
-    bool no_default, is_incomplete, others_declare, is_restored; /* The store. */
-    bool declares, is_down, is_owned, reports_no_owner;          /* The server. */
-    bool was_claimed, was_replaced, has_other_id;                /* The volume in the index. */
-} rows[] =
-    {
-        {"a new volume", "the bucket safe", .is_held = true},
-        {"a declared volume", .declares = true},
-        {"no default encryption", .no_default = true, .others_declare = true},
-        {"no response", "does not respond", .is_down = true},
-        {"no owners", "does not declare", .is_held = true, .reports_no_owner = true},
-        {"a claim that is not recorded yet", "does not declare", .is_owned = true},
-        {"a member without owners", "does not declare", .was_claimed = true,
-         .reports_no_owner = true},
-        {"a replacement", "does not declare", .is_held = true, .was_claimed = true,
-         .was_replaced = true},
-        {"an old replacement", "does not declare", .was_claimed = true, .was_replaced = true,
-         .is_owned = true},
-        {"a wiped member", "does not declare", .was_claimed = true, .was_replaced = true,
-         .has_other_id = true},
-        {"a rebuilt plain store", .no_default = true, .is_incomplete = true},
-        {"a rebuilt encrypted store", "not know yet", .is_held = true, .no_default = true,
-         .is_incomplete = true, .others_declare = true},
-        /* A restored index may lack some of the store's volumes, so it accepts a server that has an
-         * owner or does not respond. */
-        {"restored, with a new volume", "does not declare", .is_held = true, .is_restored = true},
-        {"restored, with a member", .is_restored = true, .is_owned = true},
-        {"restored, with no response", .is_restored = true, .is_down = true},
-},
-  *current;
+    bool is_held;
+} rows[] = {
+    {.name = "a new volume", .refusal = "the bucket safe", .is_held = true},
+    {.name = "a declared volume", .declares = true},
+    {.name = "no default encryption", .no_default_encryption = true, .others_declare = true},
+    {.name = "no response", .refusal = "does not respond", .is_down = true},
+    {.name = "no owners", .refusal = "does not declare", .is_held = true, .reports_no_owner = true},
+    {.name = "a claim that is not recorded yet", .refusal = "does not declare", .is_owned = true},
+    {.name = "a member without owners",
+     .refusal = "does not declare",
+     .was_claimed = true,
+     .reports_no_owner = true},
+    {.name = "a replacement",
+     .refusal = "does not declare",
+     .is_held = true,
+     .was_claimed = true,
+     .was_replaced = true},
+    {.name = "an old replacement",
+     .refusal = "does not declare",
+     .was_claimed = true,
+     .was_replaced = true,
+     .is_owned = true},
+    {.name = "a wiped member",
+     .refusal = "does not declare",
+     .was_claimed = true,
+     .was_replaced = true,
+     .has_other_id = true},
+    {.name = "a rebuilt plain store",
+     .no_default_encryption = true,
+     .settings_are_incomplete = true},
+    {.name = "a rebuilt encrypted store",
+     .refusal = "not know yet",
+     .is_held = true,
+     .no_default_encryption = true,
+     .settings_are_incomplete = true,
+     .others_declare = true},
+    /* A restored index may lack some of the store's volumes, so it accepts a server that has an
+     * owner or does not respond. */
+    {.name = "restored, with a new volume",
+     .refusal = "does not declare",
+     .is_held = true,
+     .is_restored = true},
+    {.name = "restored, with a member", .is_restored = true, .is_owned = true},
+    {.name = "restored, with no response", .is_restored = true, .is_down = true},
+};
+
+/* The fakes respond as this row says. */
+static const struct row *current;
 
 FAKE(const struct bucket_settings *, bucket_settings_next, const struct master *master UNUSED,
      const char *after)
 {
     static char document[] = "<ServerSideEncryptionConfiguration/>";
     static struct bucket_settings plain = {.bucket = "plain"}, safe = {.bucket = "safe"};
-    safe.text[SETTING_ENCRYPTION] = current->no_default ? NULL : document;
-    return !*after ? &plain : strcmp(after, plain.bucket) == 0 ? &safe : NULL;
+    safe.text[SETTING_ENCRYPTION] = current->no_default_encryption ? NULL : document;
+
+    if (strcmp(after, "") == 0)
+        return &plain;
+    if (strcmp(after, plain.bucket) == 0)
+        return &safe;
+    return NULL;
 }
 
 /* After a rebuild of the index, the settings of the buckets are unknown for a while. */
 FAKE(bool, bucket_settings_incomplete, const struct master *master UNUSED)
 {
-    return current->is_incomplete;
+    return current->settings_are_incomplete;
 }
 
 FAKE(bool, volumes_any_encrypted, struct volumes *volumes UNUSED)
@@ -79,21 +122,30 @@ START_TEST(only_new_undeclared_volumes_are_kept_out)
 {
     static struct master master;
     FOR_EACH (row, rows) {
-        char why[VOLUMES_WHY] = "";
-        struct disk_owner owner = {.owner.store = {row->is_owned ? 's' : 0}};
-        struct volume_report report = {.id = "a",
-                                       .responded = !row->is_down,
-                                       .encrypted = row->declares,
-                                       .owners =
-                                           row->is_down || row->reports_no_owner ? NULL : &owner};
-        const struct volume_facts facts = {.id = {row->has_other_id ? 'b' : 'a'},
-                                           .fresh = !row->was_claimed,
-                                           .replaced_ms = row->was_replaced};
         current = row;
+        struct disk_owner owner = {0};
+        if (row->is_owned)
+            owner.owner.store[0] = 's'; /* Any store's ID will do. */
+        struct volume_report report = {
+            .id = "a", .responded = !row->is_down, .encrypted = row->declares};
+        if (!row->is_down && !row->reports_no_owner)
+            report.owners = &owner;
+        struct volume_facts facts = {.id = "a", .fresh = !row->was_claimed};
+        if (row->was_replaced)
+            facts.replaced_ms = 1;
+        if (row->has_other_id)
+            facts.id[0] = 'b';
 
-        ck_row(undeclared_refuse(&master, &report, why) == (row->refusal != NULL));
-        ck_row(!row->refusal || strstr(why, row->refusal));
-        ck_row((undeclared_hold(&master, &facts, &report) != NULL) == row->is_held);
+        /* An administrator asks to add the server. */
+        char why[VOLUMES_WHY] = "";
+        bool is_refused = undeclared_refuse(&master, &report, why);
+        ck_row(is_refused == (row->refusal != NULL));
+        if (row->refusal)
+            ck_row(strstr(why, row->refusal));
+
+        /* The server is listed anyway. */
+        bool is_held = undeclared_hold(&master, &facts, &report) != NULL;
+        ck_row(is_held == row->is_held);
         ck_row(report.waits == row->is_held);
     }
 }
@@ -102,7 +154,7 @@ END_TEST
 int main(void)
 {
     const TTest *const tests[] = {only_new_undeclared_volumes_are_kept_out, NULL};
-    Suite *suite = suite_create("undeclared");
+    Suite *suite = suite_create("master_undeclared");
     (void)suite_case(suite, "undeclared", tests);
     return suite_run(suite);
 }

@@ -1,4 +1,10 @@
-/* `larder disk replace` gives up a disk that may have last replicas only with the user's consent.
+/*
+ * Tests that `larder disk replace` needs the user's consent to give up a disk that may have data
+ * which exists nowhere else.
+ *
+ * The machine has one disk, "/disk", which is the volume "a:1". A "last replica" is the only
+ * replica that an object has left. The fakes record whether the command asks the user, and whether
+ * it begins to change the machine.
  */
 #include <string.h>
 
@@ -10,53 +16,70 @@
 #include "tools/larder/service/new_directory.h"
 #include "tools/larder/terminal/question.h"
 
-static const struct scene {
+static const struct row {
     const char *name;
     /* Whether the master has counted the keys whose last replica is on the disk, and how many of
      * them are readable and unreadable. */
     struct last_keys last;
-    bool is_unexamined;          /* No master responds. */
+    bool masters_are_down;
     bool is_restored, has_index; /* The store's index is restored, or is on this disk. */
-    bool agrees;                 /* The user's answer to the question. */
+    bool user_agrees;            /* The user's answer to the question. */
     struct job_options options;
-    bool asks, changes; /* The command must ask the user, and must begin the replacement. */
-} scenes[] = {
-    {"no object depends on the disk", {true, 0, 0}, .changes = true},
-    {"a last replica", {true, 0, 1}, .asks = true},
-    {"a last replica that is readable", {true, 1, 0}, .asks = true},
-    {"no count", {false, 0, 0}, .asks = true},
-    {"no response", {true, 0, 0}, .is_unexamined = true, .asks = true},
-    {"a restored index", {true, 0, 0}, .is_restored = true, .asks = true},
-    {"the only index", .is_unexamined = true, .has_index = true, .asks = true},
-    {"--yes", {true, 0, 1}, .options.yes = true, .asks = true},
-    {"the user agrees", {true, 0, 1}, .agrees = true, .asks = true, .changes = true},
-    {"--allow-loss", {true, 0, 1}, .options.allow_loss = true, .changes = true},
-    {"--dry-run", {true, 0, 1}, .options = {.dry_run = true, .allow_loss = true}},
+    bool must_ask, must_begin; /* The command must ask the user, and must begin the replacement. */
+} rows[] = {
+    {.name = "no object depends on the disk", .last = {.is_known = true}, .must_begin = true},
+    {.name = "a last replica", .last = {.is_known = true, .unreadable = 1}, .must_ask = true},
+    {.name = "a last replica that is readable",
+     .last = {.is_known = true, .readable = 1},
+     .must_ask = true},
+    {.name = "no count", .last = {.is_known = false}, .must_ask = true},
+    {.name = "no response", .last = {.is_known = true}, .masters_are_down = true, .must_ask = true},
+    {.name = "a restored index", .last = {.is_known = true}, .is_restored = true, .must_ask = true},
+    {.name = "the only index", .masters_are_down = true, .has_index = true, .must_ask = true},
+    {.name = "--yes is no consent to a loss",
+     .last = {.is_known = true, .unreadable = 1},
+     .options.yes = true,
+     .must_ask = true},
+    {.name = "the user agrees",
+     .last = {.is_known = true, .unreadable = 1},
+     .user_agrees = true,
+     .must_ask = true,
+     .must_begin = true},
+    {.name = "--allow-loss is consent",
+     .last = {.is_known = true, .unreadable = 1},
+     .options.allow_loss = true,
+     .must_begin = true},
+    {.name = "--dry-run changes nothing",
+     .last = {.is_known = true, .unreadable = 1},
+     .options = {.dry_run = true, .allow_loss = true}},
 };
 
-static const struct scene *scene;
+static const struct row *current; /* The fakes respond as this row says. */
 static bool has_asked, has_changed;
 
 FAKE(bool, job_examine_store, struct job *job, const char *masters UNUSED)
 {
     static struct listed_volume volume = {.name = "a:1", .address = "a:1"};
-    job->store.volumes = (struct volume_list){.items = &volume, .count = !scene->is_unexamined};
-    job->store.status.restored = scene->is_restored;
-    return !scene->is_unexamined;
+    job->store.volumes =
+        (struct volume_list){.items = &volume, .count = current->masters_are_down ? 0 : 1};
+    job->store.status.restored = current->is_restored;
+    return !current->masters_are_down;
 }
 
 FAKE(struct last_keys, departure_count_last, const struct volume_choice *choice,
      struct client *client UNUSED)
 {
-    ck_assert(choice->count == 1 && !strcmp(choice->items[0].name, "a:1"));
-    return scene->last;
+    ck_assert(choice->count == 1);
+    ck_assert(!strcmp(choice->items[0].name, "a:1"));
+    return current->last;
 }
 
 FAKE(bool, question_ask_tty, const char *question)
 {
-    ck_assert(strstr(question, "loss") && !has_changed);
+    ck_assert(strstr(question, "loss"));
+    ck_assert(!has_changed);
     has_asked = true;
-    return scene->agrees;
+    return current->user_agrees;
 }
 
 FAKE(bool, new_directory_check, const struct service *service UNUSED,
@@ -78,7 +101,7 @@ FAKE(bool, service_stop, struct service *service UNUSED)
     return false;
 }
 
-START_TEST(a_loss_needs_consent)
+START_TEST(a_replacement_that_may_lose_data_needs_consent)
 {
     static struct membership members = {
         .replicas = 1,
@@ -91,16 +114,19 @@ START_TEST(a_loss_needs_consent)
                                         .count = 1,
                                         .members = &members}};
 
-    FOR_EACH (row, scenes) {
-        scene = row;
-        has_asked = has_changed = false;
+    FOR_EACH (row, rows) {
+        current = row;
+        has_asked = false;
+        has_changed = false;
         members.disks[0].has_index = row->has_index;
         job.options = row->options;
 
+        bool succeeded = disk_replace(&job);
+
         /* Only a dry run succeeds, because the fakes make the first change fail. */
-        ck_row(disk_replace(&job) == row->options.dry_run);
-        ck_row(has_asked == row->asks);
-        ck_row(has_changed == row->changes);
+        ck_row(succeeded == row->options.dry_run);
+        ck_row(has_asked == row->must_ask);
+        ck_row(has_changed == row->must_begin);
         buf_free(&job.conf.text);
     }
 }
@@ -108,7 +134,7 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_loss_needs_consent, NULL};
+    const TTest *const tests[] = {a_replacement_that_may_lose_data_needs_consent, NULL};
     Suite *suite = suite_create("tool_disk_replace");
     (void)suite_case(suite, "replace", tests);
     return suite_run(suite);
