@@ -1,5 +1,5 @@
-/* Tests the volume server's system calls (`disk_real`) on real file systems. Without root, loop
- * devices and xfsprogs, the test with XFS passes without checking a sync. */
+/* Tests the volume server's system calls (`disk_real`) on real file systems. The test with XFS
+ * needs root, a loop device and xfsprogs. Without them, it prints that it was skipped. */
 #include "volume/disk/disk.h"
 
 #include <errno.h>
@@ -24,37 +24,53 @@ static bool run(const char *command)
     return system(line) == 0; /* NOLINT(cert-env33-c): the test's own commands */
 }
 
+/* Mounts a new XFS on "disk" in `dir`. Returns false if this machine cannot do that. */
+static bool mount_xfs(void)
+{
+    return run("command -v xfs_io && truncate -s 320M image && mkfs.xfs -q image && "
+               "mkdir disk && mount -o loop image disk");
+}
+
+static void remove_test_directory(void)
+{
+    ck_assert(run("rm -f image && { test ! -d disk || rmdir disk; }"));
+    ck_assert_int_eq(rmdir(dir), 0);
+}
+
 /* XFS shuts down between a rename and the fsync of its directory, so the rename is lost. */
 START_TEST(the_sync_of_a_directory_fails_after_a_shutdown)
 {
     ck_assert_ptr_nonnull(mkdtemp(dir));
-    bool mounted = run("command -v xfs_io && truncate -s 320M image && mkfs.xfs -q image && "
-                       "mkdir disk && mount -o loop image disk");
-    if (mounted) {
-        bool prepared = run("mkdir disk/d && touch disk/d/old && sync -f disk");
-        int root = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-        int fd = openat(root, "disk/d", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
-
-        int before = disk_real.sync(fd);
-        int renamed = renameat(fd, "old", fd, "new");
-        bool down = run("xfs_io -x -c shutdown disk");
-        errno = 0;
-        int after = disk_real.sync(fd);
-        int why = errno;
-
-        (void)close(fd);
-        (void)close(root);
-        bool unmounted = run("umount disk");
-
-        /* Only the sync after the shutdown fails. */
-        ck_assert(prepared && renamed == 0 && down && unmounted);
-        ck_assert_int_eq(before, 0);
-        ck_assert_int_eq(after, -1);
-        ck_assert_int_eq(why, EIO);
+    if (!mount_xfs()) {
+        remove_test_directory();
+        (void)puts("skipped 1 in volume_disk: needs root, a loop device and xfsprogs to mount XFS");
+        (void)fflush(stdout);
+        return;
     }
 
-    ck_assert(run("rm -f image && { test ! -d disk || rmdir disk; }"));
-    ck_assert_int_eq(rmdir(dir), 0);
+    /* The results are checked only after the unmount, so that a failure leaves no mount behind. */
+    bool is_prepared = run("mkdir disk/d && touch disk/d/old && sync -f disk");
+    int root = open(dir, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int directory = openat(root, "disk/d", O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    int sync_before_shutdown = disk_real.sync(directory);
+
+    int rename_result = renameat(directory, "old", directory, "new");
+    bool is_shut_down = run("xfs_io -x -c shutdown disk");
+    errno = 0;
+    int sync_after_shutdown = disk_real.sync(directory);
+    int errno_after_shutdown = errno;
+
+    (void)close(directory);
+    (void)close(root);
+    ck_assert(run("umount disk"));
+    remove_test_directory();
+
+    ck_assert(is_prepared);
+    ck_assert_int_eq(sync_before_shutdown, 0);
+    ck_assert_int_eq(rename_result, 0);
+    ck_assert(is_shut_down);
+    ck_assert_int_eq(sync_after_shutdown, -1);
+    ck_assert_int_eq(errno_after_shutdown, EIO);
 }
 END_TEST
 
@@ -67,13 +83,13 @@ static void remove_cachestat(void)
         BPF_JUMP(BPF_JMP | BPF_JEQ | BPF_K, CACHESTAT, 0, 1),
         BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ERRNO | ENOSYS),
         BPF_STMT(BPF_RET | BPF_K, SECCOMP_RET_ALLOW)};
-    struct sock_fprog program = {sizeof filter / sizeof filter[0], filter};
+    struct sock_fprog program = {.len = sizeof filter / sizeof filter[0], .filter = filter};
     ck_assert_int_eq(prctl(PR_SET_NO_NEW_PRIVS, 1, 0, 0, 0), 0);
     ck_assert_int_eq(prctl(PR_SET_SECCOMP, SECCOMP_MODE_FILTER, &program), 0);
 }
 
-/* cached() returns 1 if the entire range is in the page cache. The byte that was just written is
- * there, but a hole that nobody has read is not. */
+/* cached(fd, offset, length) returns 1 if the entire range is in the page cache. The byte that was
+ * just written is there, but a hole that nobody has read is not. */
 START_TEST(cached_pages_are_found_without_cachestat)
 {
     enum { SIZE = 1024 * 1024 };
@@ -83,6 +99,7 @@ START_TEST(cached_pages_are_found_without_cachestat)
     ck_assert_int_eq(write(fd, "x", 1), 1);
     ck_assert_int_eq(ftruncate(fd, SIZE), 0);
     remove_cachestat();
+
     ck_assert_int_eq(disk_real.cached(fd, 0, 1), 1);
     ck_assert_int_eq(disk_real.cached(fd, 0, SIZE), 0);
     (void)fclose(file);
@@ -93,7 +110,7 @@ int main(void)
 {
     const TTest *const tests[] = {the_sync_of_a_directory_fails_after_a_shutdown,
                                   cached_pages_are_found_without_cachestat, NULL};
-    Suite *suite = suite_create("volume disk");
+    Suite *suite = suite_create("volume_disk");
     suite_case(suite, "disk", tests);
     return suite_run(suite);
 }

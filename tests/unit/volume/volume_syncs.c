@@ -4,6 +4,9 @@
  * If at least four files of one file system need a sync, the disk's queue normally calls syncfs
  * once instead of fsync for each. syncfs can miss errors, so the queue then checks each file's
  * writeback, and ends with one fsync.
+ *
+ * The fixture provides 24 writers with one file each in /tmp, the queue of that file system, and a
+ * fake disk. That disk allows syncfs and fails no call, until a test changes `disk_state`.
  */
 #include <errno.h>
 #include <fcntl.h>
@@ -11,28 +14,30 @@
 #include <stdint.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <sys/mman.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 #include "volume/disk/disk.h"
 #include "volume/disk/disk_queue.h"
 
-enum { WRITERS = 24 };
+enum { WRITERS = 24, TOO_FEW_FOR_SYNCFS = 3 };
 
 /* A fake disk that knows which writes are durable. A sync covers the writes from before its
  * start. */
 static struct {
     pthread_mutex_t lock;
-    unsigned written[WRITERS], durable[WRITERS]; /* The last number of each writer. */
+    unsigned written[WRITERS]; /* The number of each writer's last write. */
+    unsigned durable[WRITERS]; /* The number of its last write that a sync has covered. */
     int fds[WRITERS];
     dev_t devices[WRITERS]; /* The device of each file. */
     unsigned syncfs_calls, fsync_calls;
-    int syncfs_error;    /* The errno of every syncfs. */
-    int writeback_error; /* The errno of the writeback of writer 0's file. */
-    int refused_fd;      /* An fsync of this descriptor fails with EIO. */
-    bool fsyncs_fail;    /* Every fsync fails with EIO, also the one after a syncfs. */
-    bool held;           /* All syncs wait. */
+    int syncfs_error;              /* The errno of every syncfs. */
+    int writeback_errors[WRITERS]; /* The errno of the writeback of each file. */
+    int refused_fd;                /* An fsync of this descriptor fails with EIO. */
+    bool fsyncs_fail;              /* Every fsync fails with EIO, also the one after a syncfs. */
+    bool held;                     /* All syncs wait. */
     enum disk_syncfs_use sharing;
 } disk_state = {.lock = PTHREAD_MUTEX_INITIALIZER};
 
@@ -80,8 +85,8 @@ static int fake_sync(int fd)
 
 static dev_t device_of(int fd)
 {
-    struct stat is;
-    return fstat(fd, &is) ? 0 : is.st_dev;
+    struct stat info;
+    return fstat(fd, &info) ? 0 : info.st_dev;
 }
 
 /* Makes earlier writes durable, but not concurrent writes or those on another file system. */
@@ -107,8 +112,11 @@ static int fake_sync_all(int fd)
 
 static int fake_wait_writeback(int fd)
 {
+    int err = 0;
     lock();
-    int err = fd == disk_state.fds[0] ? disk_state.writeback_error : 0;
+    for (unsigned i = 0; i < WRITERS; i++)
+        if (disk_state.fds[i] == fd)
+            err = disk_state.writeback_errors[i];
     unlock();
     errno = err;
     return err ? -1 : 0;
@@ -120,14 +128,12 @@ static enum disk_syncfs_use fake_sharing(int fd)
     return disk_state.sharing;
 }
 
-/* Creates a temporary file in the directory. Returns -1 if that is impossible. */
-static int make_file(const char *directory)
+static int make_temporary_file(void)
 {
-    char name[64];
-    (void)snprintf(name, sizeof name, "%s/larder-syncer-XXXXXX", directory);
+    char name[] = "/tmp/larder-syncer-XXXXXX";
     int fd = mkstemp(name);
-    if (fd >= 0)
-        ck_assert_int_eq(unlink(name), 0);
+    ck_assert_int_ge(fd, 0);
+    ck_assert_int_eq(unlink(name), 0);
     return fd;
 }
 
@@ -146,15 +152,21 @@ static void setup(void)
     disk.sync_all = fake_sync_all;
     disk.wait_writeback = fake_wait_writeback;
     disk.syncfs_use = fake_sharing;
-    disk_state.syncfs_calls = disk_state.fsync_calls = 0;
-    disk_state.syncfs_error = disk_state.writeback_error = 0;
+
+    disk_state.syncfs_calls = 0;
+    disk_state.fsync_calls = 0;
+    disk_state.syncfs_error = 0;
     disk_state.refused_fd = -1;
-    disk_state.fsyncs_fail = disk_state.held = false;
+    disk_state.fsyncs_fail = false;
+    disk_state.held = false;
     disk_state.sharing = DISK_SYNCFS_ALWAYS;
     for (unsigned i = 0; i < WRITERS; i++) {
-        disk_state.written[i] = disk_state.durable[i] = 0;
-        use_file(i, make_file("/tmp"));
+        disk_state.written[i] = 0;
+        disk_state.durable[i] = 0;
+        disk_state.writeback_errors[i] = 0;
+        use_file(i, make_temporary_file());
     }
+
     queues = disk_queues_new(1, 1, NULL);
     ck_assert_ptr_nonnull(queues);
     queue = disk_queue_of(queues, disk_state.devices[0]);
@@ -169,7 +181,7 @@ static void teardown(void)
 
 /* --- Several threads --- */
 
-enum { EACH = 40, ALL = WRITERS * EACH, PATIENCE_MS = 20000 };
+enum { WRITES_PER_WRITER = 40, ALL_WRITES = WRITERS * WRITES_PER_WRITER, PATIENCE_MS = 20000 };
 
 /* Syncs one file, and returns an errno or 0. */
 static int sync_one(int fd, bool *used_syncfs)
@@ -188,21 +200,21 @@ struct writer {
     unsigned used_syncfs; /* How often a sync covered the entire file system. */
 };
 
-static void *write_values(void *arg)
+static void *write_and_sync_repeatedly(void *arg)
 {
-    struct writer *w = arg;
-    (void)pthread_barrier_wait(w->begin);
-    for (unsigned n = 1; n <= EACH; n++) {
+    struct writer *writer = arg;
+    (void)pthread_barrier_wait(writer->begin);
+    for (unsigned n = 1; n <= WRITES_PER_WRITER; n++) {
         bool used_syncfs;
         lock();
-        disk_state.written[w->number] = n;
+        disk_state.written[writer->number] = n;
         unlock();
-        int failed = sync_one(disk_state.fds[w->number], &used_syncfs);
+        int failed = sync_one(disk_state.fds[writer->number], &used_syncfs);
         lock();
-        w->lost += !failed && disk_state.durable[w->number] < n;
+        writer->lost += !failed && disk_state.durable[writer->number] < n;
         unlock();
-        w->failures += failed != 0;
-        w->used_syncfs += used_syncfs;
+        writer->failures += failed != 0;
+        writer->used_syncfs += used_syncfs;
     }
     return NULL;
 }
@@ -218,7 +230,8 @@ static struct writer run_writers(unsigned count)
     for (unsigned i = 0; i < count; i++) {
         writers[i].number = i;
         writers[i].begin = &begin;
-        ck_assert_int_eq(pthread_create(&threads[i], NULL, write_values, &writers[i]), 0);
+        ck_assert_int_eq(pthread_create(&threads[i], NULL, write_and_sync_repeatedly, &writers[i]),
+                         0);
     }
     for (unsigned i = 0; i < count; i++) {
         ck_assert_int_eq(pthread_join(threads[i], NULL), 0);
@@ -236,17 +249,20 @@ START_TEST(many_threads_share_syncfs_calls)
     ck_assert_uint_eq(sum.lost, 0);
     ck_assert_uint_eq(sum.failures, 0);
     /* The numbers depend on timing. Most writes must be served by syncfs, in far fewer calls. */
-    ck_assert_uint_gt(sum.used_syncfs, ALL / 2);
-    ck_assert_uint_lt(disk_state.syncfs_calls, ALL / 4);
+    ck_assert_uint_gt(sum.used_syncfs, ALL_WRITES / 2);
+    ck_assert_uint_lt(disk_state.syncfs_calls, ALL_WRITES / 4);
 }
 END_TEST
 
 START_TEST(three_threads_use_fsync)
 {
-    struct writer sum = run_writers(3);
-    ck_assert_uint_eq(sum.lost + sum.failures + sum.used_syncfs, 0);
+    struct writer sum = run_writers(TOO_FEW_FOR_SYNCFS);
+
+    ck_assert_uint_eq(sum.lost, 0);
+    ck_assert_uint_eq(sum.failures, 0);
+    ck_assert_uint_eq(sum.used_syncfs, 0);
     ck_assert_uint_eq(disk_state.syncfs_calls, 0);
-    ck_assert_uint_eq(disk_state.fsync_calls, (uintmax_t)3 * EACH);
+    ck_assert_uint_eq(disk_state.fsync_calls, (uintmax_t)TOO_FEW_FOR_SYNCFS * WRITES_PER_WRITER);
 }
 END_TEST
 
@@ -255,13 +271,15 @@ START_TEST(threads_use_fsync_if_the_file_system_merges_them)
 {
     disk_state.sharing = DISK_SYNCFS_PER_THREAD;
     struct writer sum = run_writers(WRITERS);
-    ck_assert_uint_eq(sum.lost + sum.failures + sum.used_syncfs, 0);
+
+    ck_assert_uint_eq(sum.lost, 0);
+    ck_assert_uint_eq(sum.failures, 0);
+    ck_assert_uint_eq(sum.used_syncfs, 0);
     ck_assert_uint_eq(disk_state.syncfs_calls, 0);
 }
 END_TEST
 
-/* Every writer that shared the failed syncfs gets its error. */
-START_TEST(failed_syncfs_fails_all)
+START_TEST(a_failed_syncfs_fails_the_threads_that_share_it)
 {
     disk_state.syncfs_error = EIO;
     struct writer sum = run_writers(WRITERS);
@@ -275,17 +293,16 @@ START_TEST(a_failed_fsync_after_syncfs_fails_all)
 {
     disk_state.fsyncs_fail = true;
     struct writer sum = run_writers(WRITERS);
-    ck_assert_uint_eq(sum.failures, ALL);
+    ck_assert_uint_eq(sum.failures, ALL_WRITES);
 }
 END_TEST
 
-/* A failed writeback is an error only for its own file. */
-START_TEST(lost_bytes_fail_their_file)
+START_TEST(a_failed_writeback_fails_only_the_thread_of_its_file)
 {
-    disk_state.writeback_error = EIO;
+    disk_state.writeback_errors[0] = EIO;
     struct writer sum = run_writers(WRITERS);
     ck_assert_uint_gt(sum.failures, 0);
-    ck_assert_uint_le(sum.failures, EACH);
+    ck_assert_uint_le(sum.failures, WRITES_PER_WRITER);
     bool used_syncfs;
     ck_assert_int_eq(sync_one(disk_state.fds[1], &used_syncfs), 0);
 }
@@ -294,13 +311,14 @@ END_TEST
 /* If the kernel cannot report a file's writeback errors, an fsync does. */
 START_TEST(an_unknown_writeback_status_is_no_failure)
 {
-    disk_state.writeback_error = EOPNOTSUPP;
-    ck_assert_uint_eq(run_writers(WRITERS).failures, 0);
+    disk_state.writeback_errors[0] = EOPNOTSUPP;
+    struct writer sum = run_writers(WRITERS);
+    ck_assert_uint_eq(sum.failures, 0);
 }
 END_TEST
 
 /* Writes and syncs the file of writer 0. Returns NULL on success. */
-static void *sync_first(void *arg)
+static void *write_and_sync_file_0(void *arg)
 {
     bool used_syncfs;
     lock();
@@ -309,13 +327,14 @@ static void *sync_first(void *arg)
     return sync_one(disk_state.fds[0], &used_syncfs) ? arg : NULL;
 }
 
-static void *sync_other(void *arg)
+/* Returns NULL on success. */
+static void *sync_file_1(void *arg)
 {
     bool used_syncfs;
     return sync_one(disk_state.fds[1], &used_syncfs) ? arg : NULL;
 }
 
-static void await_syncfs(void)
+static void wait_until_a_syncfs_has_begun(void)
 {
     unsigned syncfs_calls = 0;
     for (unsigned ms = 0; ms < PATIENCE_MS && syncfs_calls == 0; ms++) {
@@ -332,12 +351,14 @@ START_TEST(a_late_write_waits_for_the_next_syncfs)
 {
     pthread_t threads[WRITERS];
 
+    /* These threads start a syncfs, which the fake disk keeps from returning. */
     disk_state.held = true;
     for (unsigned i = 1; i < WRITERS; i++)
-        ck_assert_int_eq(pthread_create(&threads[i], NULL, sync_other, queue), 0);
-    await_syncfs(); /* The syncfs has taken note of the writes so far. */
+        ck_assert_int_eq(pthread_create(&threads[i], NULL, sync_file_1, queue), 0);
+    wait_until_a_syncfs_has_begun(); /* The syncfs has taken note of the writes so far. */
 
-    ck_assert_int_eq(pthread_create(&threads[0], NULL, sync_first, queue), 0);
+    /* That syncfs does not cover the write to file 0. */
+    ck_assert_int_eq(pthread_create(&threads[0], NULL, write_and_sync_file_0, queue), 0);
     lock();
     disk_state.held = false;
     unlock();
@@ -354,88 +375,121 @@ END_TEST
 
 /* --- One thread --- */
 
-static struct disk_sync files[WRITERS];
+static struct disk_sync files[WRITERS]; /* The arguments and results of the last call. */
 
 /* Writes the first `count` files, and syncs them in one call. Their results start out as garbage,
- * which the call must overwrite. */
-static void sync_many(unsigned count)
+ * which the call must overwrite. Afterwards, `disk_state` counts only the syncs of this call. */
+static void write_and_sync(unsigned count)
 {
     for (unsigned i = 0; i < count; i++) {
         disk_state.written[i]++;
         files[i] = (struct disk_sync){.fd = disk_state.fds[i], .err = ENOTTY, .whole_fs = i % 2};
     }
-    disk_state.syncfs_calls = disk_state.fsync_calls = 0;
+    disk_state.syncfs_calls = 0;
+    disk_state.fsync_calls = 0;
     disk_queue_sync(queue, &disk, files, count);
 }
 
-/* Checks the results of `count` files from `first` on, and that each success is durable. */
-static void check_files(unsigned first, unsigned count, int err, bool used_syncfs)
+enum sync_call { BY_FSYNC, BY_SYNCFS };
+
+/* Checks that the file's sync has succeeded through this call, and that its writes are durable. */
+static void expect_synced(unsigned file, enum sync_call call)
 {
-    for (unsigned i = first; i < first + count; i++) {
-        ck_assert_int_eq(files[i].err, err);
-        ck_assert(files[i].whole_fs == used_syncfs);
-        ck_assert(err || disk_state.durable[i] == disk_state.written[i]);
-    }
+    ck_assert_int_eq(files[file].err, 0);
+    ck_assert_int_eq(files[file].whole_fs, call == BY_SYNCFS);
+    ck_assert_uint_eq(disk_state.durable[file], disk_state.written[file]);
 }
 
-/* This also applies if the file system merges fsyncs, because it cannot merge those of one
- * thread. */
-START_TEST(files_of_one_thread_are_one_syncfs)
+static void expect_all_synced(unsigned count, enum sync_call call)
 {
-    disk_state.sharing = _i == 0 ? DISK_SYNCFS_ALWAYS : DISK_SYNCFS_PER_THREAD;
-    sync_many(WRITERS);
-    check_files(0, WRITERS, 0, true);
+    for (unsigned file = 0; file < count; file++)
+        expect_synced(file, call);
+}
+
+static void expect_io_error(unsigned file)
+{
+    ck_assert_int_eq(files[file].err, EIO);
+    ck_assert(!files[file].whole_fs);
+}
+
+static void expect_only_io_errors(unsigned count)
+{
+    for (unsigned file = 0; file < count; file++)
+        expect_io_error(file);
+}
+
+/* A loop test runs once with each of these. The second stands for a file system that merges the
+ * fsyncs of different threads. It cannot merge those of one thread, so the results are the same. */
+static const enum disk_syncfs_use syncfs_uses[] = {DISK_SYNCFS_ALWAYS, DISK_SYNCFS_PER_THREAD};
+
+START_TEST(many_files_of_one_thread_share_one_syncfs)
+{
+    disk_state.sharing = syncfs_uses[_i];
+
+    write_and_sync(WRITERS);
+
+    expect_all_synced(WRITERS, BY_SYNCFS);
     ck_assert_uint_eq(disk_state.syncfs_calls, 1);
     ck_assert_uint_eq(disk_state.fsync_calls, 1); /* This is the fsync after the syncfs. */
 }
 END_TEST
 
-START_TEST(few_files_are_fsyncs)
+START_TEST(three_files_get_one_fsync_each)
 {
-    disk_state.sharing = _i == 0 ? DISK_SYNCFS_ALWAYS : DISK_SYNCFS_PER_THREAD;
-    sync_many(3);
-    check_files(0, 3, 0, false);
+    disk_state.sharing = syncfs_uses[_i];
+
+    write_and_sync(TOO_FEW_FOR_SYNCFS);
+
+    expect_all_synced(TOO_FEW_FOR_SYNCFS, BY_FSYNC);
     ck_assert_uint_eq(disk_state.syncfs_calls, 0);
-    ck_assert_uint_eq(disk_state.fsync_calls, 3);
+    ck_assert_uint_eq(disk_state.fsync_calls, TOO_FEW_FOR_SYNCFS);
 }
 END_TEST
 
 /* A large upload may pause for minutes, and must not rule out syncfs for that long. */
 START_TEST(a_large_write_suspends_syncfs_only_for_a_while)
 {
+    enum { PAUSE_MS = 10 };
     disk_queue_note_large_write(queue);
-    sync_many(WRITERS);
+    write_and_sync(WRITERS);
     ck_assert_uint_eq(disk_state.syncfs_calls, 0);
-    for (int i = 0; i < 2000 && disk_state.syncfs_calls == 0; i++) {
-        (void)usleep(10000);
-        sync_many(WRITERS);
+
+    for (int ms = 0; ms < PATIENCE_MS && disk_state.syncfs_calls == 0; ms += PAUSE_MS) {
+        (void)usleep(PAUSE_MS * 1000);
+        write_and_sync(WRITERS);
     }
     ck_assert_uint_eq(disk_state.syncfs_calls, 1);
 }
 END_TEST
 
-/* The writeback of one file in the middle has failed. */
-START_TEST(lost_bytes_fail_one_of_many)
+START_TEST(a_failed_writeback_fails_only_its_own_file)
 {
-    disk_state.writeback_error = EIO;
-    for (unsigned i = 0; i < WRITERS; i++)
-        files[i] = (struct disk_sync){.fd = disk_state.fds[(i + 4) % WRITERS]};
-    disk_queue_sync(queue, &disk, files, WRITERS);
-    for (unsigned i = 0; i < WRITERS; i++)
-        ck_assert_int_eq(files[i].err, files[i].fd == disk_state.fds[0] ? EIO : 0);
-    disk_state.writeback_error = 0;
-    sync_many(WRITERS); /* The error does not last. */
-    check_files(0, WRITERS, 0, true);
+    enum { BAD_FILE = 20 };
+    disk_state.writeback_errors[BAD_FILE] = EIO;
+
+    write_and_sync(WRITERS);
+
+    ck_assert_int_eq(files[BAD_FILE].err, EIO);
+    for (unsigned file = 0; file < WRITERS; file++)
+        if (file != BAD_FILE)
+            ck_assert_int_eq(files[file].err, 0);
+
+    /* The queue does not remember the error. */
+    disk_state.writeback_errors[BAD_FILE] = 0;
+    write_and_sync(WRITERS);
+    expect_all_synced(WRITERS, BY_SYNCFS);
 }
 END_TEST
 
 /* Only the file whose writeback status is unknown gets an fsync of its own. */
 START_TEST(an_unknown_writeback_status_costs_one_fsync)
 {
-    disk_state.writeback_error = EOPNOTSUPP;
-    sync_many(WRITERS);
-    check_files(0, WRITERS, 0, true);
-    ck_assert_uint_eq(disk_state.fsync_calls, 2); /* The other follows the syncfs. */
+    disk_state.writeback_errors[0] = EOPNOTSUPP;
+
+    write_and_sync(WRITERS);
+
+    expect_all_synced(WRITERS, BY_SYNCFS);
+    ck_assert_uint_eq(disk_state.fsync_calls, 2); /* The other fsync follows the syncfs. */
 }
 END_TEST
 
@@ -444,105 +498,109 @@ START_TEST(the_writeback_of_a_directory_is_not_checked)
 {
     (void)close(disk_state.fds[0]);
     use_file(0, open("/tmp", O_RDONLY | O_DIRECTORY | O_CLOEXEC));
-    disk_state.writeback_error = EIO;
-    sync_many(WRITERS);
-    check_files(0, WRITERS, 0, true);
+    disk_state.writeback_errors[0] = EIO;
+
+    write_and_sync(WRITERS);
+
+    expect_all_synced(WRITERS, BY_SYNCFS);
 }
 END_TEST
 
-/* One descriptor is invalid, so not even its file system is known. */
-START_TEST(unknown_file_fails_alone)
+/* The file system of an invalid descriptor is unknown, so the files cannot share a syncfs. */
+START_TEST(an_invalid_descriptor_fails_alone)
 {
-    disk_state.refused_fd = -2;
-    for (unsigned i = 0; i < WRITERS; i++)
-        files[i] = (struct disk_sync){.fd = i == 3 ? -2 : disk_state.fds[i]};
+    enum { BAD_FILE = 3, INVALID_FD = -2 };
+    for (unsigned file = 0; file < WRITERS; file++)
+        files[file] = (struct disk_sync){.fd = disk_state.fds[file]};
+    files[BAD_FILE].fd = INVALID_FD;
+    disk_state.refused_fd = INVALID_FD;
+
     disk_queue_sync(queue, &disk, files, WRITERS);
-    check_files(3, 1, EIO, false);
-    /* The later files succeed, each with its own fsync. */
-    check_files(4, WRITERS - 4, 0, false);
+
+    expect_io_error(BAD_FILE);
+    for (unsigned file = BAD_FILE + 1; file < WRITERS; file++)
+        expect_synced(file, BY_FSYNC);
 }
 END_TEST
 
-START_TEST(failed_fsync_fails_one_of_few)
+START_TEST(a_failed_fsync_fails_only_its_own_file)
 {
     disk_state.refused_fd = disk_state.fds[1];
-    sync_many(3);
-    check_files(0, 1, 0, false);
-    check_files(1, 1, EIO, false);
-    check_files(2, 1, 0, false);
-    ck_assert_uint_eq(disk_state.fsync_calls, 3);
+
+    write_and_sync(TOO_FEW_FOR_SYNCFS);
+
+    expect_synced(0, BY_FSYNC);
+    expect_io_error(1);
+    expect_synced(2, BY_FSYNC);
+    ck_assert_uint_eq(disk_state.fsync_calls, TOO_FEW_FOR_SYNCFS);
+
+    /* The queue does not remember the error. */
     disk_state.refused_fd = -1;
-    sync_many(WRITERS);
-    check_files(0, WRITERS, 0, true);
+    write_and_sync(WRITERS);
+    expect_all_synced(WRITERS, BY_SYNCFS);
 }
 END_TEST
 
-START_TEST(failed_syncfs_fails_all_files)
+START_TEST(a_failed_syncfs_fails_its_files_and_later_syncs)
 {
-    disk_state.sharing = _i == 0 ? DISK_SYNCFS_ALWAYS : DISK_SYNCFS_PER_THREAD;
+    disk_state.sharing = syncfs_uses[_i];
     disk_state.syncfs_error = EIO;
-    sync_many(WRITERS);
-    check_files(0, WRITERS, EIO, false);
+    write_and_sync(WRITERS);
+    expect_only_io_errors(WRITERS);
+
+    /* The disk works again, but the failure may have lost earlier changes to these files. */
     disk_state.syncfs_error = 0;
-    sync_many(WRITERS); /* The failure may have lost earlier changes to these files. */
-    check_files(0, WRITERS, EIO, false);
-    sync_many(1); /* A single file fails too. */
-    check_files(0, 1, EIO, false);
+    write_and_sync(WRITERS);
+    expect_only_io_errors(WRITERS);
+
+    /* A single file, which needs no syncfs, fails too. */
+    write_and_sync(1);
+    expect_io_error(0);
 }
 END_TEST
 
-/* Moves the files from `half` on to another file system. Returns false if there is none. */
-static bool use_two_file_systems(unsigned half)
+/* A syncfs would cover only one of the file systems. */
+START_TEST(files_on_two_file_systems_get_one_fsync_each)
 {
-    for (unsigned i = half; i < WRITERS; i++) {
-        int fd = make_file("/dev/shm");
-        if (fd < 0)
-            return false;
-        (void)close(disk_state.fds[i]);
-        use_file(i, fd);
+    /* Every second file becomes a memfd. The kernel keeps those on an internal file system, so the
+     * test needs no second mount. */
+    for (unsigned file = 1; file < WRITERS; file += 2) {
+        (void)close(disk_state.fds[file]);
+        use_file(file, memfd_create("larder-syncer", MFD_CLOEXEC));
+        ck_assert_uint_ne(disk_state.devices[file], disk_state.devices[0]);
     }
-    return disk_state.devices[0] != disk_state.devices[half];
-}
 
-static void swap_files(unsigned a, unsigned b)
-{
-    int fd = disk_state.fds[a];
-    use_file(a, disk_state.fds[b]);
-    use_file(b, fd);
-}
+    write_and_sync(WRITERS);
 
-/* The files of the two file systems are interleaved. */
-START_TEST(mixed_file_systems_are_all_durable)
-{
-    enum { HALF = WRITERS / 2 };
-    if (!use_two_file_systems(HALF))
-        return;
-    for (unsigned i = 1; i < HALF; i += 2)
-        swap_files(i, HALF + i);
-    sync_many(WRITERS);
-    check_files(0, WRITERS, 0, false);
+    expect_all_synced(WRITERS, BY_FSYNC);
 }
 END_TEST
 
-/* If an old kernel has no syncfs, each file gets an fsync, and that call's result. */
-START_TEST(without_syncfs_each_is_synced)
+/* An old kernel has no syncfs. */
+START_TEST(without_syncfs_each_file_gets_the_result_of_its_own_fsync)
 {
+    enum { BAD_FILE = 7 };
     disk.sync_all = NULL;
-    disk_state.refused_fd = disk_state.fds[7];
-    sync_many(WRITERS);
-    check_files(0, 7, 0, false);
-    check_files(7, 1, EIO, false);
-    check_files(8, WRITERS - 8, 0, false);
+    disk_state.refused_fd = disk_state.fds[BAD_FILE];
+
+    write_and_sync(WRITERS);
+
+    expect_io_error(BAD_FILE);
+    for (unsigned file = 0; file < WRITERS; file++)
+        if (file != BAD_FILE)
+            expect_synced(file, BY_FSYNC);
     ck_assert_uint_eq(disk_state.fsync_calls, WRITERS);
 }
 END_TEST
 
 /* On an unknown file system, syncfs may succeed without reaching that file system's server. */
-START_TEST(unknown_file_systems_have_fsyncs)
+START_TEST(files_on_an_unknown_file_system_get_one_fsync_each)
 {
     disk_state.sharing = DISK_SYNCFS_NEVER;
-    sync_many(WRITERS);
-    check_files(0, WRITERS, 0, false);
+
+    write_and_sync(WRITERS);
+
+    expect_all_synced(WRITERS, BY_FSYNC);
     ck_assert_uint_eq(disk_state.syncfs_calls, 0);
     ck_assert_uint_eq(disk_state.fsync_calls, WRITERS);
 }
@@ -552,9 +610,13 @@ END_TEST
  * system. */
 START_TEST(files_on_another_file_systems_queue_use_fsync)
 {
-    for (unsigned i = 0; i < WRITERS; i++)
-        files[i] = (struct disk_sync){.fd = disk_state.fds[i]};
-    disk_queue_sync(disk_queue_of(queues, disk_state.devices[0] + 1), &disk, files, WRITERS);
+    dev_t other_device = disk_state.devices[0] + 1;
+    struct disk_queue *other_queue = disk_queue_of(queues, other_device);
+    for (unsigned file = 0; file < WRITERS; file++)
+        files[file] = (struct disk_sync){.fd = disk_state.fds[file]};
+
+    disk_queue_sync(other_queue, &disk, files, WRITERS);
+
     ck_assert_uint_eq(disk_state.syncfs_calls, 0);
     ck_assert_uint_eq(disk_state.fsync_calls, WRITERS);
 }
@@ -565,28 +627,29 @@ int main(void)
     const TTest *const tests[] = {many_threads_share_syncfs_calls,
                                   three_threads_use_fsync,
                                   threads_use_fsync_if_the_file_system_merges_them,
-                                  failed_syncfs_fails_all,
+                                  a_failed_syncfs_fails_the_threads_that_share_it,
                                   a_failed_fsync_after_syncfs_fails_all,
-                                  lost_bytes_fail_their_file,
+                                  a_failed_writeback_fails_only_the_thread_of_its_file,
                                   an_unknown_writeback_status_is_no_failure,
                                   a_late_write_waits_for_the_next_syncfs,
-                                  unknown_file_systems_have_fsyncs,
                                   a_large_write_suspends_syncfs_only_for_a_while,
-                                  lost_bytes_fail_one_of_many,
+                                  a_failed_writeback_fails_only_its_own_file,
                                   an_unknown_writeback_status_costs_one_fsync,
                                   the_writeback_of_a_directory_is_not_checked,
-                                  unknown_file_fails_alone,
-                                  failed_fsync_fails_one_of_few,
-                                  mixed_file_systems_are_all_durable,
+                                  an_invalid_descriptor_fails_alone,
+                                  a_failed_fsync_fails_only_its_own_file,
+                                  files_on_two_file_systems_get_one_fsync_each,
+                                  without_syncfs_each_file_gets_the_result_of_its_own_fsync,
+                                  files_on_an_unknown_file_system_get_one_fsync_each,
                                   files_on_another_file_systems_queue_use_fsync,
-                                  without_syncfs_each_is_synced,
                                   NULL};
-    Suite *suite = suite_create("volume syncs");
+    Suite *suite = suite_create("volume_syncs");
     TCase *tcase = suite_case(suite, "syncs", tests);
     tcase_add_checked_fixture(tcase, setup, teardown);
-    /* This runs on a disk that always uses syncfs, and on a disk that merges fsyncs itself. */
-    tcase_add_loop_test(tcase, files_of_one_thread_are_one_syncfs, 0, 2);
-    tcase_add_loop_test(tcase, few_files_are_fsyncs, 0, 2);
-    tcase_add_loop_test(tcase, failed_syncfs_fails_all_files, 0, 2);
+    tcase_add_loop_test(tcase, many_files_of_one_thread_share_one_syncfs, 0,
+                        ROW_COUNT(syncfs_uses));
+    tcase_add_loop_test(tcase, three_files_get_one_fsync_each, 0, ROW_COUNT(syncfs_uses));
+    tcase_add_loop_test(tcase, a_failed_syncfs_fails_its_files_and_later_syncs, 0,
+                        ROW_COUNT(syncfs_uses));
     return suite_run(suite);
 }
