@@ -13,67 +13,78 @@
 
 #define DOWN                                                                                       \
     {                                                                                              \
-        .has_seat = true                                                                           \
+        .has_seat = true, .responds = false                                                        \
     }
-#define NO_QUORUM                                                                                  \
+#define UP_WITHOUT_QUORUM                                                                          \
     {                                                                                              \
         .has_seat = true, .responds = true, .has_index = true                                      \
     }
-#define NO_INDEX                                                                                   \
+#define UP_WITHOUT_INDEX                                                                           \
     {                                                                                              \
         .has_seat = true, .responds = true                                                         \
     }
-/* The machine has a quorum, and knows a leader. */
-#define LED                                                                                        \
+#define UP_WITH_LEADER                                                                             \
     {                                                                                              \
         .has_seat = true, .responds = true, .has_index = true, .has_leader = true                  \
     }
-/* Its master runs without a cluster. */
-#define SOLE                                                                                       \
-    {                                                                                              \
-        .responds = true, .has_index = true, .is_sole = true                                       \
-    }
-/* The machine runs, but has no seat. */
-#define FOURTH                                                                                     \
+#define UP_WITHOUT_SEAT                                                                            \
     {                                                                                              \
         .responds = true, .has_index = true                                                        \
     }
+/* Its master runs without a cluster. */
+#define SOLE_MASTER                                                                                \
+    {                                                                                              \
+        .responds = true, .has_index = true, .is_sole = true                                       \
+    }
+
+enum { MACHINES_MAX = 4 };
 
 /* The first machine runs the command. */
 static const struct row {
     const char *name;
-    struct survivor machines[4];
+    struct survivor machines[MACHINES_MAX];
     enum survivors_verdict verdict;
 } rows[] = {
-    {"two are down", {NO_QUORUM, DOWN, DOWN}, SURVIVORS_NEED_TAKEOVER},
-    {"two have only just failed", {LED, DOWN, DOWN}, SURVIVORS_NEED_TAKEOVER},
+    {"two are down", {UP_WITHOUT_QUORUM, DOWN, DOWN}, SURVIVORS_NEED_TAKEOVER},
+    {"two have only just failed", {UP_WITH_LEADER, DOWN, DOWN}, SURVIVORS_NEED_TAKEOVER},
     {"all are stopped", {DOWN, DOWN, DOWN}, SURVIVORS_NEED_TAKEOVER},
-    {"a fourth is left too", {NO_QUORUM, DOWN, DOWN, FOURTH}, SURVIVORS_NEED_TAKEOVER},
-    {"the others have lost their indexes", {DOWN, NO_INDEX, NO_INDEX}, SURVIVORS_NEED_TAKEOVER},
-    {"one is down", {LED, NO_INDEX, DOWN}, SURVIVORS_SERVE},
-    {"the others have a quorum", {NO_QUORUM, LED, LED}, SURVIVORS_SERVE},
-    {"another has taken over", {NO_QUORUM, SOLE, DOWN}, SURVIVORS_SERVE},
-    {"this machine would complete a quorum", {DOWN, NO_QUORUM, DOWN}, SURVIVORS_NEED_START},
+    {"a fourth is left too",
+     {UP_WITHOUT_QUORUM, DOWN, DOWN, UP_WITHOUT_SEAT},
+     SURVIVORS_NEED_TAKEOVER},
+    {"the others have lost their indexes",
+     {DOWN, UP_WITHOUT_INDEX, UP_WITHOUT_INDEX},
+     SURVIVORS_NEED_TAKEOVER},
+    {"one is down", {UP_WITH_LEADER, UP_WITHOUT_INDEX, DOWN}, SURVIVORS_SERVE},
+    {"the others have a quorum",
+     {UP_WITHOUT_QUORUM, UP_WITH_LEADER, UP_WITH_LEADER},
+     SURVIVORS_SERVE},
+    {"another has taken over", {UP_WITHOUT_QUORUM, SOLE_MASTER, DOWN}, SURVIVORS_SERVE},
+    {"this machine would complete a quorum", {DOWN, UP_WITHOUT_QUORUM, DOWN}, SURVIVORS_NEED_START},
 };
 
-START_TEST(a_takeover_is_the_last_resort)
+START_TEST(a_takeover_is_needed_only_if_the_survivors_cannot_serve)
 {
     FOR_EACH (row, rows) {
-        struct survivor machines[4];
-        const struct survivor *witness = NULL;
+        struct survivor machines[MACHINES_MAX];
         memcpy(machines, row->machines, sizeof machines);
         machines[0].is_self = true;
 
-        ck_row(survivors_judge(machines, 4, &witness) == row->verdict);
-        ck_row((witness == NULL) == (row->verdict == SURVIVORS_NEED_TAKEOVER));
+        const struct survivor *witness = NULL;
+        enum survivors_verdict verdict = survivors_judge(machines, MACHINES_MAX, &witness);
+
+        ck_row(verdict == row->verdict);
+        if (verdict == SURVIVORS_NEED_TAKEOVER)
+            ck_row(witness == NULL);
+        else
+            ck_row(witness != NULL);
     }
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_takeover_is_the_last_resort, NULL};
-    Suite *suite = suite_create("survivors");
+    const TTest *const tests[] = {a_takeover_is_needed_only_if_the_survivors_cannot_serve, NULL};
+    Suite *suite = suite_create("tool_survivors");
     (void)suite_case(suite, "survivors", tests);
     return suite_run(suite);
 }

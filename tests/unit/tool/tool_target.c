@@ -5,68 +5,128 @@
 
 #include "tests/unit/rows.h"
 
-#define ALWAYS(fault)                                                                              \
-    {                                                                                              \
-        fault, fault, fault, fault                                                                 \
-    }
+/* TARGET_DASH, TARGET_URL and TARGET_DOTS are refused, and the other faults get a warning.
+ * TARGET_LOCAL means that the user may have meant a path on this machine. */
 
-/*
- * `name` is the destination as the user types it, and `source` is the first file or key that goes
- * there. `faults` has the results for `put` to a key, `put` to a folder, `sync` and `cp`. An
- * omitted result is TARGET_FINE.
- *
- * TARGET_DASH, TARGET_URL and TARGET_DOTS are refused, and the other faults get a warning.
- * TARGET_LOCAL means that the user may have meant a path on this machine.
- */
-START_TEST(what_each_command_makes_of_a_target)
+/* Checks the fault that a command finds in the destination `typed`, and that --raw turns the check
+ * off. `source` is the first file or key that goes there. */
+static void expect_fault(enum target_use command, const char *source, const char *typed,
+                         enum target_fault expected)
+{
+    struct target target = {.use = command, .typed = typed, .resolved = typed, .source = source};
+    enum target_fault fault = target_judge(&target);
+    ck_assert_msg(fault == expected, "'%s' has fault %d in command %d", typed, fault, command);
+
+    target.raw = true;
+    ck_assert_msg(target_judge(&target) == TARGET_FINE, "'%s' has a fault despite --raw", typed);
+}
+
+static void expect_in_every_command(const char *source, const char *typed,
+                                    enum target_fault expected)
+{
+    expect_fault(TARGET_PUT_KEY, source, typed, expected);
+    expect_fault(TARGET_PUT_FOLDER, source, typed, expected);
+    expect_fault(TARGET_SYNC, source, typed, expected);
+    expect_fault(TARGET_COPY, source, typed, expected);
+}
+
+/* Every test runs in "/", so that "usr/" is an existing local directory. */
+static void enter_root_directory(void)
+{
+    ck_assert_int_eq(chdir("/"), 0);
+}
+
+START_TEST(every_command_accepts_an_ordinary_destination)
+{
+    static const char *const destinations[] = {
+        "docs/b",          "/", "/-", "docs/12:30", "sha256:abc", "/host:3000/a", "/not-local/",
+        "s3://literal/key"};
+
+    FOR_EACH (typed, destinations)
+        expect_in_every_command("docs/a", *typed, TARGET_FINE);
+}
+END_TEST
+
+START_TEST(a_destination_that_resembles_its_source_is_not_mistaken_for_a_local_path)
+{
+    expect_in_every_command("/usr/lib", "/usr/lib/", TARGET_FINE);
+    expect_in_every_command("a.txt", "b.txt", TARGET_FINE);
+}
+END_TEST
+
+START_TEST(every_command_finds_these_faults)
 {
     static const struct {
-        const char *name, *source;
-        enum target_fault faults[TARGET_COPY + 1];
+        const char *typed;
+        enum target_fault fault;
     } rows[] = {
-        {"docs/b", "docs/a", ALWAYS(TARGET_FINE)},
-        {"/", "docs/a", ALWAYS(TARGET_FINE)},
-        {"/-", "docs/a", ALWAYS(TARGET_FINE)},
-        {"docs/12:30", "docs/a", ALWAYS(TARGET_FINE)},
-        {"sha256:abc", "docs/a", ALWAYS(TARGET_FINE)},
-        {"/host:3000/a", "docs/a", ALWAYS(TARGET_FINE)},
-        {"/not-local/", "docs/a", ALWAYS(TARGET_FINE)},
-        {"/usr/lib/", "/usr/lib", ALWAYS(TARGET_FINE)},
-        {"b.txt", "a.txt", ALWAYS(TARGET_FINE)},
-        {"s3://literal/key", "docs/a", ALWAYS(TARGET_FINE)},
-        {"-", "docs/a", ALWAYS(TARGET_DASH)},
-        {"HTTPS://host:9000/a", "docs/a", ALWAYS(TARGET_URL)},
-        {"http://localhost/a b", "docs/a", ALWAYS(TARGET_URL)},
-        {"https://host/a", "docs/a", {TARGET_URL_AS_KEY, TARGET_URL, TARGET_URL, TARGET_URL}},
-        {"file:///tmp/a", "docs/a", {TARGET_URL_AS_KEY, TARGET_URL, TARGET_URL, TARGET_URL}},
-        {".", "docs/a", ALWAYS(TARGET_DOTS)},
-        {"docs/..", "docs/a", ALWAYS(TARGET_DOTS)},
-        {"", "docs/a", ALWAYS(TARGET_EMPTY)},
-        {"host:3000/a", "docs/a", ALWAYS(TARGET_HOST)},
-        {"~/a", "docs/a", ALWAYS(TARGET_LOCAL)},
-        {"docs//a", "docs/a", {TARGET_DOTS_IN_KEY, TARGET_DOTS, TARGET_DOTS, TARGET_DOTS}},
-        {"/usr/", "docs/a", {[TARGET_SYNC] = TARGET_LOCAL, TARGET_LOCAL}},
-        {"/usr/new/", "docs/a", {[TARGET_SYNC] = TARGET_LOCAL, TARGET_LOCAL}},
-        {"usr/", "docs/a", {[TARGET_COPY] = TARGET_LOCAL}},
-        {"a.txt", "docs/a", {[TARGET_COPY] = TARGET_LOCAL}},
+        {"-", TARGET_DASH},
+        {"HTTPS://host:9000/a", TARGET_URL},
+        {"http://localhost/a b", TARGET_URL},
+        {".", TARGET_DOTS},
+        {"docs/..", TARGET_DOTS},
+        {"", TARGET_EMPTY},
+        {"host:3000/a", TARGET_HOST},
+        {"~/a", TARGET_LOCAL},
     };
-    ck_assert_int_eq(chdir("/"), 0); /* This makes "usr/" an existing local directory. */
-    FOR_EACH (row, rows)
-        for (enum target_use use = TARGET_PUT_KEY; use <= TARGET_COPY; use++) {
-            struct target target = {use, row->name, row->name, row->source, false};
-            ck_row(target_judge(&target) == row->faults[use]);
 
-            /* --raw turns all checks off. */
-            target.raw = true;
-            ck_row(target_judge(&target) == TARGET_FINE);
-        }
+    FOR_EACH (row, rows)
+        expect_in_every_command("docs/a", row->typed, row->fault);
+}
+END_TEST
+
+START_TEST(a_put_to_one_key_only_warns_of_what_the_other_commands_refuse)
+{
+    static const struct {
+        const char *typed;
+        enum target_fault warning, refusal;
+    } rows[] = {
+        {"https://host/a", .warning = TARGET_URL_AS_KEY, .refusal = TARGET_URL},
+        {"file:///tmp/a", .warning = TARGET_URL_AS_KEY, .refusal = TARGET_URL},
+        {"docs//a", .warning = TARGET_DOTS_IN_KEY, .refusal = TARGET_DOTS},
+    };
+
+    FOR_EACH (row, rows) {
+        expect_fault(TARGET_PUT_KEY, "docs/a", row->typed, row->warning);
+        expect_fault(TARGET_PUT_FOLDER, "docs/a", row->typed, row->refusal);
+        expect_fault(TARGET_SYNC, "docs/a", row->typed, row->refusal);
+        expect_fault(TARGET_COPY, "docs/a", row->typed, row->refusal);
+    }
+}
+END_TEST
+
+/* Users of rsync and cp may expect `sync` and `cp` to write local files. */
+START_TEST(only_sync_and_cp_warn_of_a_path_that_looks_local)
+{
+    static const struct {
+        const char *typed;
+        enum target_fault in_sync, in_cp;
+    } rows[] = {
+        {"/usr/", .in_sync = TARGET_LOCAL, .in_cp = TARGET_LOCAL},
+        {"/usr/new/", .in_sync = TARGET_LOCAL, .in_cp = TARGET_LOCAL},
+        {"usr/", .in_sync = TARGET_FINE, .in_cp = TARGET_LOCAL},
+        {"a.txt", .in_sync = TARGET_FINE, .in_cp = TARGET_LOCAL},
+    };
+
+    FOR_EACH (row, rows) {
+        expect_fault(TARGET_PUT_KEY, "docs/a", row->typed, TARGET_FINE);
+        expect_fault(TARGET_PUT_FOLDER, "docs/a", row->typed, TARGET_FINE);
+        expect_fault(TARGET_SYNC, "docs/a", row->typed, row->in_sync);
+        expect_fault(TARGET_COPY, "docs/a", row->typed, row->in_cp);
+    }
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {what_each_command_makes_of_a_target, NULL};
-    Suite *suite = suite_create("tool/target");
-    (void)suite_case(suite, "target", tests);
+    const TTest *const tests[] = {
+        every_command_accepts_an_ordinary_destination,
+        a_destination_that_resembles_its_source_is_not_mistaken_for_a_local_path,
+        every_command_finds_these_faults,
+        a_put_to_one_key_only_warns_of_what_the_other_commands_refuse,
+        only_sync_and_cp_warn_of_a_path_that_looks_local,
+        NULL};
+    Suite *suite = suite_create("tool_target");
+    tcase_add_checked_fixture(suite_case(suite, "target", tests), enter_root_directory, NULL);
     return suite_run(suite);
 }

@@ -3,54 +3,61 @@
  * wrong identity or owner. */
 #include "tools/larder/api/volume_choice.h"
 
-#include <string.h>
-
 #include "common/protocol/volume_list.h"
 #include "tests/unit/suite.h"
 
-/* Returns the position of the volume that `text` names among these two. */
-static ptrdiff_t choose(struct listed_volume first, struct listed_volume second, const char *text)
-{
-    struct listed_volume items[] = {first, second};
-    const struct volume_list list = {.items = items, .count = 2};
-    struct volume_choice choice;
-    ck_assert(volume_choice_find(&choice, &list, text));
-    ck_assert_ptr_nonnull(choice.items[0].entry);
-    ptrdiff_t position = choice.items[0].entry - items;
-    /* The master gets the name, so it cannot choose the other volume. A disk such as "/sv01" stays
-     * appended. */
-    ck_assert_mem_eq(choice.items[0].name, items[position].name, strlen(items[position].name));
-    ck_assert_str_eq(choice.items[0].name + strlen(items[position].name), text + strlen("c:3001"));
-    volume_choice_free(&choice);
-    return position;
-}
+#define SHARED_ADDRESS "c:3001"
 
 static const struct listed_volume running = {
-    .name = "a:3001", .address = "c:3001", .now.state = VOLUME_UP};
+    .name = "a:3001", .address = SHARED_ADDRESS, .now.state = VOLUME_UP};
+static const struct listed_volume foreign = {
+    .name = "b:3001", .address = SHARED_ADDRESS, .now.state = VOLUME_FOREIGN};
 
-START_TEST(an_address_names_the_volume_that_is_not_foreign)
+/* Checks that the text `typed` chooses the volume `expected` of the two in the list. The master
+ * then gets `name_for_master` instead of the address, so it cannot choose the other volume. */
+static void expect_choice(struct listed_volume volumes[2], const char *typed,
+                          const struct listed_volume *expected, const char *name_for_master)
 {
-    const struct listed_volume foreign = {
-        .name = "b:3001", .address = "c:3001", .now.state = VOLUME_FOREIGN};
-    ck_assert_int_eq(choose(running, foreign, "c:3001"), 0);
-    ck_assert_int_eq(choose(foreign, running, "c:3001"), 1);
-    ck_assert_int_eq(choose(running, foreign, "c:3001/sv01"), 0);
+    const struct volume_list list = {.items = volumes, .count = 2};
+    struct volume_choice choice;
+    ck_assert(volume_choice_find(&choice, &list, typed));
+    ck_assert_ptr_eq(choice.items[0].entry, expected);
+    ck_assert_str_eq(choice.items[0].name, name_for_master);
+    volume_choice_free(&choice);
+}
+
+START_TEST(an_address_names_the_volume_that_is_not_foreign_in_either_order)
+{
+    struct listed_volume running_first[] = {running, foreign};
+    expect_choice(running_first, SHARED_ADDRESS, &running_first[0], running.name);
+
+    struct listed_volume running_last[] = {foreign, running};
+    expect_choice(running_last, SHARED_ADDRESS, &running_last[1], running.name);
+}
+END_TEST
+
+START_TEST(a_disk_after_the_address_is_appended_to_the_name)
+{
+    struct listed_volume volumes[] = {running, foreign};
+    expect_choice(volumes, SHARED_ADDRESS "/sv01", &volumes[0], "a:3001/sv01");
 }
 END_TEST
 
 START_TEST(a_name_takes_priority_over_an_address)
 {
-    const struct listed_volume named = {
-        .name = "c:3001", .address = "c:3001", .now.state = VOLUME_FOREIGN};
-    ck_assert_int_eq(choose(running, named, "c:3001"), 1);
+    const struct listed_volume named_like_the_address = {
+        .name = SHARED_ADDRESS, .address = SHARED_ADDRESS, .now.state = VOLUME_FOREIGN};
+    struct listed_volume volumes[] = {running, named_like_the_address};
+    expect_choice(volumes, SHARED_ADDRESS, &volumes[1], named_like_the_address.name);
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {an_address_names_the_volume_that_is_not_foreign,
+    const TTest *const tests[] = {an_address_names_the_volume_that_is_not_foreign_in_either_order,
+                                  a_disk_after_the_address_is_appended_to_the_name,
                                   a_name_takes_priority_over_an_address, NULL};
-    Suite *suite = suite_create("tool/volume_choice");
+    Suite *suite = suite_create("tool_volume_choice");
     (void)suite_case(suite, "volume_choice", tests);
     return suite_run(suite);
 }
