@@ -10,7 +10,8 @@
  * `revision` with each change. They start as LOG (5) and REVISION (3).
  *
  * prepare() resets the machine with a roster. respond() sets the response to all requests that
- * contain a text, and the last match counts. `done` records what the code has done.
+ * contain a text, and the last match counts. `done` records what the code has done. `home` is the
+ * machine's disk, and `state.returning` is the state of the code under test.
  *
  * In a takeover, a machine makes itself the sole master. A volume is "set aside" by renaming its
  * directory, so that an empty volume can replace it. The file "rejoining" exists until the leader
@@ -28,9 +29,11 @@
 
 static struct ldb *open_index(void)
 {
-    char path[FILE_PATH_SIZE], *error = NULL;
-    struct ldb *db;
+    char path[FILE_PATH_SIZE];
     (void)snprintf(path, sizeof path, "%s/index", home->path);
+
+    struct ldb *db;
+    char *error = NULL;
     ck_assert(!ldb_open(&db, path, &(struct ldb_options){.create = true}, &error));
     return db;
 }
@@ -41,9 +44,11 @@ static void put_in_index(const char *keys, const char *value)
     struct ldb *db = open_index();
     struct ldb_batch *batch = ldb_batch_new();
     char *error = NULL;
-    for (; *keys; keys += strspn(keys, " ")) {
-        ldb_batch_put(batch, keys, strcspn(keys, " "), value, strlen(value));
-        keys += strcspn(keys, " ");
+    while (*keys) {
+        size_t len = strcspn(keys, " ");
+        ldb_batch_put(batch, keys, len, value, strlen(value));
+        keys += len;
+        keys += strspn(keys, " ");
     }
     ck_assert(!ldb_write(db, batch, false, &error));
     ldb_batch_free(batch);
@@ -60,125 +65,247 @@ static bool index_has(const char *key, const char *value)
     return value ? !strcmp(buf_text(&found), value) : st == ST_NOT_FOUND;
 }
 
+/* In the rows, the index entry "!va" is a volume. "!mcluster" shows that the index has followed a
+ * cluster's log, "!mclosed" a clean shutdown, and "!mrestored" (INDEX_RESTORED) a restore. "!z" is
+ * only filler. */
 START_TEST(a_takeover_trusts_no_index_of_a_cluster)
 {
     static const struct {
-        /* The index has the entries `keys`: "!va" is a volume, "!mcluster" shows that it has
-         * followed a cluster's log, "!mclosed" a clean shutdown, and "!mrestored" a restore. "!z"
-         * is only filler. `mark` is the value that "!mrestored" must have afterwards. */
-        const char *name, *keys, *mark;
-        /* A detached index belongs to an earlier log. `lacks_list` means that the volume has no
-         * member list, because no master has used it. */
-        bool is_detached, lacks_list, has_rival, no_master, is_refused, rebuilds;
+        const char *name;
+        const char *keys;       /* The entries of the index, or NULL if there is no index. */
+        bool is_of_earlier_log; /* The index belongs to an earlier log. */
+        bool lacks_member_list; /* No master has used the volume. */
+        bool has_rival;         /* The master of "c" responds. */
+        bool no_master;         /* The machine cannot run a master. */
+
+        /* The expected results. */
+        bool is_refused;
+        bool rebuilds;
+        const char *mark; /* The value of INDEX_RESTORED, or NULL if it is absent. */
     } rows[] = {
-        {"it followed the log", "!va !mcluster !mclosed", INDEX_REQUESTED, .lacks_list = true},
-        {"it followed an earlier log", "!va !mcluster", .is_detached = true, .rebuilds = true},
-        {"it has no volumes", "!mcluster !z", .rebuilds = true},
-        {"the operator rebuilt it", .keys = "!va"},
-        {"the operator restored it", "!va !mrestored", "1", .is_detached = true},
-        {"a former sole master's", "!va", .is_detached = true, .rebuilds = true},
-        {"no index", .rebuilds = true},
-        {"no index, and unused disks", .lacks_list = true, .is_refused = true},
-        {"another master responds", "!va !mcluster", .has_rival = true, .is_refused = true},
-        {"its port is in use", .no_master = true, .is_refused = true},
+        {.name = "it followed the log",
+         .keys = "!va !mcluster !mclosed",
+         .mark = INDEX_REQUESTED,
+         .lacks_member_list = true},
+        {.name = "it followed an earlier log",
+         .keys = "!va !mcluster",
+         .is_of_earlier_log = true,
+         .rebuilds = true},
+        {.name = "it has no volumes", .keys = "!mcluster !z", .rebuilds = true},
+        {.name = "the operator rebuilt it", .keys = "!va"},
+        {.name = "the operator restored it",
+         .keys = "!va !mrestored",
+         .mark = "1",
+         .is_of_earlier_log = true},
+        {.name = "a former sole master's",
+         .keys = "!va",
+         .is_of_earlier_log = true,
+         .rebuilds = true},
+        {.name = "no index", .rebuilds = true},
+        {.name = "no index, and unused disks", .lacks_member_list = true, .is_refused = true},
+        {.name = "another master responds",
+         .keys = "!va !mcluster",
+         .has_rival = true,
+         .is_refused = true},
+        {.name = "its port is in use", .no_master = true, .is_refused = true},
     };
 
     FOR_EACH (row, rows) {
         prepare(CLUSTER);
         if (row->keys)
             put_in_index(row->keys, "1");
-        if (!row->lacks_list)
+        if (!row->lacks_member_list)
             put_file("volume/.larder/members", "");
         if (row->has_rival)
             roster_format(record.roster, NULL, respond("c:3000", 200, ""));
-        record.index_log -= row->is_detached;
-        record.index_is_copy = record.roster->machines[1].stopped = true;
-        self.no_master[0] = row->no_master ? 'x' : 0;
+        if (row->is_of_earlier_log)
+            record.index_log = LOG - 1;
+        /* A takeover must clear these two leftovers of the cluster. */
+        record.index_is_copy = true;
+        record.roster->machines[1].stopped = true;
+        if (row->no_master)
+            self.no_master[0] = 'x'; /* Any text serves as the reason. */
 
         ck_row(sole_master_begin(&self) == !row->is_refused);
         expect_roster(row->name, record.roster, row->is_refused ? CLUSTER : "single a - abc");
         ck_row(record.needs_rebuild == row->rebuilds);
         ck_row(files_exist(home, "index.old") == (row->keys && row->rebuilds));
-        ck_row(index_has(INDEX_RESTORED, row->mark) && index_has(INDEX_CLOSED, NULL));
+        ck_row(index_has(INDEX_RESTORED, row->mark));
+        ck_row(index_has(INDEX_CLOSED, NULL));
         if (row->is_refused)
             continue;
 
-        /* A takeover begins a new log, and repeating it changes nothing more. */
-        ck_row(record.roster->log == WALL_S && record.index_log == WALL_S && done.saves);
-        ck_row(!record.index_is_copy && !record.roster->machines[1].stopped);
-        ck_row(sole_master_begin(&self) && record.roster->revision == REVISION + 1);
-    }
+        /* A takeover begins a new log, whose number is the current time. */
+        ck_row(record.roster->log == WALL_S);
+        ck_row(record.index_log == WALL_S);
+        ck_row(done.saves);
+        ck_row(!record.index_is_copy);
+        ck_row(!record.roster->machines[1].stopped);
 
-    prepare(CLUSTER); /* The log rises even if the clock is behind. */
-    put_file("volume/.larder/members", "");
-    record.roster->log = WALL_S;
-    ck_assert(sole_master_begin(&self) && record.roster->log == WALL_S + 1);
+        /* Repeating it changes nothing more. */
+        ck_row(sole_master_begin(&self));
+        ck_row(record.roster->revision == REVISION + 1);
+    }
 }
 END_TEST
+
+START_TEST(a_takeover_raises_the_log_even_if_the_clock_is_behind)
+{
+    prepare(CLUSTER);
+    put_file("volume/.larder/members", "");
+    record.roster->log = WALL_S;
+
+    ck_assert(sole_master_begin(&self));
+    ck_assert(record.roster->log == WALL_S + 1);
+}
+END_TEST
+
+/* The machine is the sole master of "single a - ab", and is told about another roster. */
+struct announcement {
+    const char *name;
+    const char *announced; /* This roster has `log`, and the revision after REVISION. */
+    uint64_t log;
+    bool is_other_store;
+    bool is_in_index;     /* The machine's index already has the announced roster. */
+    const char *old_mark; /* The value of INDEX_RESTORED at the start. */
+    bool master_is_stopped;
+    bool master_is_unavailable; /* It responds with 503. */
+
+    /* The expected results. */
+    bool is_ignored;
+    bool kills_master;
+    bool rejoins;
+    const char *mark; /* The value of INDEX_RESTORED, or NULL if it is absent. */
+};
+
+static void prepare_announcement(const struct announcement *row)
+{
+    prepare("single a - ab");
+    struct roster *announced = new_roster(row->announced);
+    announced->log = row->log;
+    announced->revision++;
+    if (row->is_other_store)
+        announced->store[0] = '1';
+
+    /* A volume server stores an announced roster in this file. */
+    SCOPED_BUF text = BUF_INIT;
+    roster_format(announced, NULL, &text);
+    put_file("volume/.larder/roster", buf_text(&text));
+
+    /* The master serves the roster that is in its index. */
+    struct buf *stored = respond("a:3000", row->master_is_unavailable ? 503 : 200, "");
+    roster_format(row->is_in_index ? announced : record.roster, NULL, stored);
+    roster_free(announced);
+    put_in_index(INDEX_ROSTER, buf_text(stored));
+    if (row->old_mark)
+        put_in_index(INDEX_RESTORED, row->old_mark);
+    programs.list[PROCESS_MASTER].wanted = !row->master_is_stopped;
+}
 
 START_TEST(an_announced_roster_stops_an_outdated_master)
 {
-    static const struct {
-        /* `old_mark` and `mark` are the values of INDEX_RESTORED before and afterwards. */
-        const char *name, *announced, *mark, *old_mark;
-        uint64_t log;
-        /* The roster is another store's, or the index has it already. This machine's master is
-         * stopped, or responds with 503. The last three are the expected results. */
-        bool is_other, is_in_index, is_stopped, is_silent, is_ignored, kills, rejoins;
-    } rows[] = {
-        {"a takeover", "single b - abc", .log = 6, .kills = true, .rejoins = true},
-        {"its own cluster", "cluster a abc abc", .log = 6, .kills = true, .rejoins = true},
-        {"an earlier log", "single b - abc", .log = 4, .is_ignored = true},
-        {"another store", "single a - abc", .log = 6, .is_other = true, .is_ignored = true},
-        {"its own change", "single a - abc", .log = LOG, .is_in_index = true},
-        {"its own change, at the start", "single a - abc", .log = LOG, .is_in_index = true,
-         .is_stopped = true},
-        {"a snapshot", "single a - abc", INDEX_OUTDATED, .log = LOG, .kills = true},
-        {"a snapshot, at the start", "single a - abc", INDEX_OUTDATED, .log = LOG,
-         .is_stopped = true},
-        {"a restored backup", "single a - abc", "1", "1", .log = LOG, .is_stopped = true},
-        {"no response yet", "single a - abc", .log = LOG, .is_silent = true, .is_ignored = true},
+    static const struct announcement rows[] = {
+        {.name = "a takeover",
+         .announced = "single b - abc",
+         .log = LOG + 1,
+         .kills_master = true,
+         .rejoins = true},
+        {.name = "its own cluster",
+         .announced = "cluster a abc abc",
+         .log = LOG + 1,
+         .kills_master = true,
+         .rejoins = true},
+        {.name = "an earlier log",
+         .announced = "single b - abc",
+         .log = LOG - 1,
+         .is_ignored = true},
+        {.name = "another store",
+         .announced = "single a - abc",
+         .log = LOG + 1,
+         .is_other_store = true,
+         .is_ignored = true},
+        {.name = "its own change", .announced = "single a - abc", .log = LOG, .is_in_index = true},
+        {.name = "its own change, at the start",
+         .announced = "single a - abc",
+         .log = LOG,
+         .is_in_index = true,
+         .master_is_stopped = true},
+        {.name = "a snapshot",
+         .announced = "single a - abc",
+         .mark = INDEX_OUTDATED,
+         .log = LOG,
+         .kills_master = true},
+        {.name = "a snapshot, at the start",
+         .announced = "single a - abc",
+         .mark = INDEX_OUTDATED,
+         .log = LOG,
+         .master_is_stopped = true},
+        {.name = "a restored backup",
+         .announced = "single a - abc",
+         .mark = "1",
+         .old_mark = "1",
+         .log = LOG,
+         .master_is_stopped = true},
+        {.name = "no response yet",
+         .announced = "single a - abc",
+         .log = LOG,
+         .master_is_unavailable = true,
+         .is_ignored = true},
     };
+
     FOR_EACH (row, rows) {
-        SCOPED_BUF text = BUF_INIT;
-        prepare("single a - ab");
-        struct roster *announced = new_roster(row->announced);
-        announced->log = row->log;
-        announced->revision++;
-        announced->store[0] = row->is_other ? '1' : '0';
-        roster_format(announced, NULL, &text);
-        /* A volume server stores an announced roster in this file. */
-        put_file("volume/.larder/roster", buf_text(&text));
-        struct buf *stored = respond("a:3000", row->is_silent ? 503 : 200, "");
-        roster_format(row->is_in_index ? announced : record.roster, NULL, stored);
-        roster_free(announced);
-        put_in_index(INDEX_ROSTER, buf_text(stored));
-        if (row->old_mark)
-            put_in_index(INDEX_RESTORED, row->old_mark);
-        programs.list[PROCESS_MASTER].wanted = !row->is_stopped;
+        prepare_announcement(row);
         ck_row(returning_has_news(&state.returning));
+
         returning_listen(&state.returning);
+
         expect_roster(row->name, record.roster, row->is_ignored ? "single a - ab" : row->announced);
-        ck_row(done.signal == (row->kills ? SIGKILL : 0) && index_has(INDEX_RESTORED, row->mark));
-        ck_row(files_exist(home, "rejoining") == row->rejoins && !!done.saves == row->rejoins);
-        ck_row(state.returning.awaits_judgment == row->rejoins && self.absence == ABSENCE_NONE);
+        ck_row(done.signal == (row->kills_master ? SIGKILL : 0));
+        ck_row(index_has(INDEX_RESTORED, row->mark));
+        ck_row(files_exist(home, "rejoining") == row->rejoins);
+        ck_row((done.saves > 0) == row->rejoins);
+        ck_row(state.returning.awaits_judgment == row->rejoins);
+        ck_row(self.absence == ABSENCE_NONE);
         ck_row(!returning_has_news(&state.returning));
     }
-
-    /* The last row has left its roster pending. The master now responds that it has no roster at
-     * all, so its index is outdated. */
-    respond("a:3000", 404, "");
-    returning_listen(&state.returning);
-    ck_assert(done.signal && index_has(INDEX_RESTORED, INDEX_OUTDATED));
-
-    /* A machine that was only left out of a change keeps its master, but has its volumes judged. */
-    prepare(CLUSTER);
-    self.absence = ABSENCE_LEFT_OUT;
-    returning_give_way(&state.returning);
-    ck_assert(!done.signal && state.returning.awaits_judgment);
 }
 END_TEST
 
+START_TEST(a_master_that_turns_out_to_have_no_roster_is_outdated)
+{
+    /* The announced roster stays pending while the master is unavailable. */
+    prepare_announcement(&(struct announcement){
+        .announced = "single a - abc", .log = LOG, .master_is_unavailable = true});
+    ck_assert(returning_has_news(&state.returning));
+    returning_listen(&state.returning);
+    ck_assert_int_eq(done.signal, 0);
+    ck_assert(!returning_has_news(&state.returning));
+
+    respond("a:3000", 404, "");
+    returning_listen(&state.returning);
+
+    ck_assert_int_eq(done.signal, SIGKILL);
+    ck_assert(index_has(INDEX_RESTORED, INDEX_OUTDATED));
+}
+END_TEST
+
+START_TEST(a_machine_that_was_only_left_out_keeps_its_master_but_has_its_volumes_judged)
+{
+    prepare(CLUSTER);
+    self.absence = ABSENCE_LEFT_OUT;
+
+    returning_give_way(&state.returning);
+
+    ck_assert_int_eq(done.signal, 0);
+    ck_assert(state.returning.awaits_judgment);
+}
+END_TEST
+
+/* A volume is set aside only if the reason has lasted this long. */
+enum { SET_ASIDE_AFTER_MS = 3000 };
+
+/* These make entries of the leader's list of volumes. OWN is this machine's volume. "foreign" is
+ * the state of a volume that the leader refuses to use. */
 #define VOLUME(name, address, state, more)                                                         \
     "{\"name\":\"" name "\",\"address\":\"" address "\",\"state\":\"" state "\"" more "}"
 #define OWN(state, more) VOLUME("a:3001", "a:3001", state, more)
@@ -200,22 +327,38 @@ static void prepare_leader(const char *volumes, bool is_restored)
 START_TEST(only_a_volume_that_the_leader_keeps_refusing_is_set_aside)
 {
     static const struct {
-        const char *name, *volumes;
-        bool is_restored, replaces, has_kept_up, is_accepted, is_set_aside;
+        const char *name;
+        const char *volumes; /* The leader's list. */
+        bool is_restored;    /* The master says that its index was restored. */
+        bool replaces;       /* The machine's volume is already a replacement. */
+        bool has_kept_up;    /* The machine was never absent, so it has no file "rejoining". */
+
+        /* The expected results. If neither is set, the machine continues to wait. */
+        bool is_accepted;
+        bool is_set_aside;
     } rows[] = {
-        {"stale", OWN("foreign", STALE), .is_set_aside = true},
-        {"in capitals", VOLUME("A:3001", "a:3001", "foreign", STALE), .is_set_aside = true},
-        {"with a final dot", VOLUME("a.:3001", "a:3001", "foreign", STALE), .is_set_aside = true},
-        {"up", OWN("up", ""), .is_accepted = true},
-        {"full", OWN("full", STALE), .is_accepted = true},
-        {"given up", VOLUME("b:3001", "b:3001", "foreign", STALE), .is_accepted = true},
-        {"not claimed yet", .volumes = OWN("read-only", "")},
-        {"foreign for another reason", .volumes = OWN("foreign", "")},
-        {"expected elsewhere", .volumes = VOLUME("a:3001", "d:3001", "foreign", STALE)},
-        {"already a replacement", OWN("foreign", STALE), .replaces = true},
-        {"a restored index", OWN("foreign", STALE), .is_restored = true},
-        {"no list", .volumes = ""},
-        {"it was never absent", OWN("foreign", STALE), .has_kept_up = true, .is_accepted = true},
+        {.name = "stale", .volumes = OWN("foreign", STALE), .is_set_aside = true},
+        {.name = "in capitals",
+         .volumes = VOLUME("A:3001", "a:3001", "foreign", STALE),
+         .is_set_aside = true},
+        {.name = "with a final dot",
+         .volumes = VOLUME("a.:3001", "a:3001", "foreign", STALE),
+         .is_set_aside = true},
+        {.name = "up", .volumes = OWN("up", ""), .is_accepted = true},
+        {.name = "full", .volumes = OWN("full", STALE), .is_accepted = true},
+        {.name = "given up",
+         .volumes = VOLUME("b:3001", "b:3001", "foreign", STALE),
+         .is_accepted = true},
+        {.name = "not claimed yet", .volumes = OWN("read-only", "")},
+        {.name = "foreign for another reason", .volumes = OWN("foreign", "")},
+        {.name = "expected elsewhere", .volumes = VOLUME("a:3001", "d:3001", "foreign", STALE)},
+        {.name = "already a replacement", .volumes = OWN("foreign", STALE), .replaces = true},
+        {.name = "a restored index", .volumes = OWN("foreign", STALE), .is_restored = true},
+        {.name = "no list", .volumes = ""},
+        {.name = "it was never absent",
+         .volumes = OWN("foreign", STALE),
+         .has_kept_up = true,
+         .is_accepted = true},
     };
 
     FOR_EACH (row, rows) {
@@ -226,26 +369,41 @@ START_TEST(only_a_volume_that_the_leader_keeps_refusing_is_set_aside)
         state.returning.judgment = VOLUME_UNJUDGED;
         state.returning.judged_ms = 1; /* A new judgment must restart this old wait. */
 
-        /* Nothing happens for three seconds. */
+        /* Nothing happens until the wait is over. */
         returning_check_volumes(&state.returning);
-        now_ms += 2999;
+        now_ms += SET_ASIDE_AFTER_MS - 1;
         returning_check_volumes(&state.returning);
-        ck_row(!files_exist(home, SET_ASIDE) && files_exist(home, "rejoining") != row->has_kept_up);
+        ck_row(!files_exist(home, SET_ASIDE));
+        ck_row(files_exist(home, "rejoining") != row->has_kept_up);
 
         /* The volume is then set aside or accepted, or the machine continues to wait. */
         now_ms++;
         returning_check_volumes(&state.returning);
-        ck_row(files_exist(home, SET_ASIDE) == row->is_set_aside && files_exist(home, "volume"));
+        ck_row(files_exist(home, SET_ASIDE) == row->is_set_aside);
+        ck_row(files_exist(home, "volume"));
         ck_row(files_exist(home, "rejoining") != row->is_accepted);
         ck_row(home->replaces == (row->replaces || row->is_set_aside));
+        /* The volume server is stopped while its directory is renamed. */
         ck_row(programs.list[PROCESS_VOLUMES].wanted != row->is_set_aside);
 
         home->replaces = row->replaces; /* The new volume must not be set aside too. */
         returning_check_volumes(&state.returning);
-        ck_row(done.volumes_started == row->is_set_aside && done.saves == row->is_set_aside);
+        ck_row(done.volumes_started == row->is_set_aside);
+        ck_row(done.saves == row->is_set_aside);
     }
 }
 END_TEST
+
+/* The periodic check is told whether the master has reported a foreign volume. */
+static void check_with_foreign_volume(void)
+{
+    returning_check_superseded(&state.returning, true);
+}
+
+static void check_without_foreign_volume(void)
+{
+    returning_check_superseded(&state.returning, false);
+}
 
 /* A volume is superseded if the store has put another one, here with the ID "new", at its address.
  * By default, the leader reports that no object needs that successor. In its census, the first
@@ -253,67 +411,99 @@ END_TEST
 START_TEST(a_superseded_volume_stays_while_an_object_may_need_it)
 {
     static const struct {
-        const char *name, *volumes, *census, *keys;
-        bool lacks_machines, replaces, is_set_aside;
+        const char *name;
+        /* These replace parts of the leader's responses. */
+        const char *volumes;
+        const char *census;
+        const char *last_replicas; /* The counts of objects that need the successor. */
+        bool lacks_machines;       /* The option --machines is not given. */
+        bool replaces;             /* The machine's volume is already a replacement. */
+        bool is_set_aside;         /* The expected result. */
     } rows[] = {
-        {"nothing needs it", .is_set_aside = true},
-        {"its successor is lost", OWN("lost", ID("new")), .is_set_aside = true},
-        {"its successor is only down", .volumes = OWN("down", ID("new"))},
-        {"no ID", .volumes = OWN("foreign", "")},
-        {"its own ID", .volumes = OWN("foreign", ID("old"))},
-        {"swapped disks",
+        {.name = "nothing needs it", .is_set_aside = true},
+        {.name = "its successor is lost", .volumes = OWN("lost", ID("new")), .is_set_aside = true},
+        {.name = "its successor is only down", .volumes = OWN("down", ID("new"))},
+        {.name = "no ID", .volumes = OWN("foreign", "")},
+        {.name = "its own ID", .volumes = OWN("foreign", ID("old"))},
+        {.name = "swapped disks",
          .volumes = VOLUME("a:3002", "a:3002", "up", ID("old")) "," OWN("foreign", ID("new"))},
-        {"another name", .volumes = VOLUME("d:3001", "a:3001", "foreign", ID("new"))},
-        {"another address", .volumes = VOLUME("a:3001", "d:3001", "foreign", ID("new"))},
-        {"no --machines", .lacks_machines = true},
-        {"already a replacement", .replaces = true},
-        {"an unreadable object", .census = "\"whole\":true,\"copies\":[1,0]"},
-        {"an incomplete census", .census = "\"whole\":false,\"copies\":[0,5]"},
-        {"an empty census", .census = "\"whole\":true"},
-        {"a last replica", .keys = ",\"last_readable\":1,\"last_unreadable\":0"},
-        {"an unreadable version", .keys = ",\"last_readable\":0,\"last_unreadable\":1"},
-        {"an old master", .keys = ""},
+        {.name = "another name", .volumes = VOLUME("d:3001", "a:3001", "foreign", ID("new"))},
+        {.name = "another address", .volumes = VOLUME("a:3001", "d:3001", "foreign", ID("new"))},
+        {.name = "no --machines", .lacks_machines = true},
+        {.name = "already a replacement", .replaces = true},
+        {.name = "an unreadable object", .census = "\"whole\":true,\"copies\":[1,0]"},
+        {.name = "an incomplete census", .census = "\"whole\":false,\"copies\":[0,5]"},
+        {.name = "an empty census", .census = "\"whole\":true"},
+        {.name = "a last replica", .last_replicas = ",\"last_readable\":1,\"last_unreadable\":0"},
+        {.name = "an unreadable version",
+         .last_replicas = ",\"last_readable\":0,\"last_unreadable\":1"},
+        {.name = "an old master", .last_replicas = ""},
     };
 
     FOR_EACH (row, rows) {
-        prepare_leader(row->volumes ? row->volumes : OWN("foreign", ID("new")), false);
+        const bool is_restored = false;
+        prepare_leader(row->volumes ? row->volumes : OWN("foreign", ID("new")), is_restored);
         buf_addf(respond("b:3000" ROUTE_STATUS, 200, ""), "{\"census\":{%s}}",
                  row->census ? row->census : "\"whole\":true,\"copies\":[0,5]");
         buf_addf(respond("&leaving=a", 200, ""), "{\"keys\":5%s}",
-                 row->keys ? row->keys : ",\"last_readable\":0,\"last_unreadable\":0");
+                 row->last_replicas ? row->last_replicas
+                                    : ",\"last_readable\":0,\"last_unreadable\":0");
         options.peers.count = row->lacks_machines ? 0 : 3;
         home->replaces = row->replaces;
-        state.returning.superseded_ms = 1;
+        state.returning.superseded_ms = 1; /* An old wait must not count. */
 
-        /* Nothing happens for three seconds. */
-        returning_check_superseded(&state.returning, false); /* This restarts the wait. */
-        returning_check_superseded(&state.returning, true);
-        now_ms += 2999;
-        returning_check_superseded(&state.returning, true);
+        /* Nothing happens until the wait is over. */
+        check_without_foreign_volume(); /* This restarts the wait. */
+        check_with_foreign_volume();
+        now_ms += SET_ASIDE_AFTER_MS - 1;
+        check_with_foreign_volume();
         ck_row(!files_exist(home, SET_ASIDE));
 
         now_ms++;
-        returning_check_superseded(&state.returning, true);
+        check_with_foreign_volume();
         ck_row(files_exist(home, SET_ASIDE) == row->is_set_aside);
     }
 }
 END_TEST
 
+/* These are a master's responses to the question whether the store has an index's last change. */
+enum { HAS_CHANGES = 204, LACKS_CHANGES = 409, UNAVAILABLE = 503 };
+
 START_TEST(an_index_is_given_up_only_if_this_store_lacks_its_changes)
 {
     static const struct {
         const char *name;
-        int b, c; /* The masters' responses: 204 if the store has the changes, and 409 if not. */
-        bool is_other, is_unknown, is_single, is_detached, gives_up;
+        int b_says;
+        int c_says;
+        bool is_other_store;
+        bool is_unknown_store;  /* No master serves its roster. */
+        bool is_single;         /* The store has a sole master. */
+        bool is_of_earlier_log; /* The index belongs to an earlier log. */
+        bool gives_up;          /* The expected result. */
     } rows[] = {
-        {"the leader has them", .b = 204, .c = 409},
-        {"the leader lacks them", 409, 204, .gives_up = true},
-        {"the second master responds", 503, 409, .gives_up = true},
-        {"no leader", .b = 503, .c = 503},
-        {"another store", 409, 409, .is_other = true},
-        {"an unknown store", 409, 409, .is_unknown = true},
-        {"no cluster", 409, 409, .is_single = true},
-        {"an index of an earlier log", 409, 409, .is_detached = true},
+        {.name = "the leader has them", .b_says = HAS_CHANGES, .c_says = LACKS_CHANGES},
+        {.name = "the leader lacks them",
+         .b_says = LACKS_CHANGES,
+         .c_says = HAS_CHANGES,
+         .gives_up = true},
+        {.name = "the second master responds",
+         .b_says = UNAVAILABLE,
+         .c_says = LACKS_CHANGES,
+         .gives_up = true},
+        {.name = "no leader", .b_says = UNAVAILABLE, .c_says = UNAVAILABLE},
+        {.name = "another store",
+         .b_says = LACKS_CHANGES,
+         .c_says = LACKS_CHANGES,
+         .is_other_store = true},
+        {.name = "an unknown store",
+         .b_says = LACKS_CHANGES,
+         .c_says = LACKS_CHANGES,
+         .is_unknown_store = true},
+        {.name = "no cluster", .b_says = LACKS_CHANGES, .c_says = LACKS_CHANGES, .is_single = true},
+        {.name = "an index of an earlier log",
+         .b_says = LACKS_CHANGES,
+         .c_says = LACKS_CHANGES,
+         .is_of_earlier_log = true},
     };
 
     FOR_EACH (row, rows) {
@@ -322,29 +512,38 @@ START_TEST(an_index_is_given_up_only_if_this_store_lacks_its_changes)
          * term. */
         put_in_index(INDEX_EPOCH, "e");
         put_in_index(INDEX_SEQUENCE, "7");
-        respond("b:3000" ROUTE_EPOCH "?id=e&sequence=7", row->b, "");
-        respond("c:3000" ROUTE_EPOCH, row->c, "");
+        respond("b:3000" ROUTE_EPOCH "?id=e&sequence=7", row->b_says, "");
+        respond("c:3000" ROUTE_EPOCH, row->c_says, "");
         roster_format(record.roster, NULL,
-                      respond(ROUTE_MACHINES, row->is_unknown ? 503 : 200, ""));
-        record.store[0] = row->is_other ? '1' : '0';
-        record.index_log -= row->is_detached;
+                      respond(ROUTE_MACHINES, row->is_unknown_store ? 503 : 200, ""));
+        if (row->is_other_store)
+            record.store[0] = '1';
+        if (row->is_of_earlier_log)
+            record.index_log = LOG - 1;
         record.seat.address[0] = 'a';
 
         returning_check_divergence(&self);
+
         /* A machine gives up its index and its seat by clearing them in its record. */
-        ck_row(!record.index_log == row->gives_up && !record.seat.address[0] == row->gives_up);
-        ck_row(done.saves == row->gives_up && !record.needs_rebuild);
+        ck_row((record.index_log == 0) == row->gives_up);
+        ck_row((record.seat.address[0] == '\0') == row->gives_up);
+        ck_row(done.saves == row->gives_up);
+        ck_row(!record.needs_rebuild);
     }
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_takeover_trusts_no_index_of_a_cluster,
-                                  an_announced_roster_stops_an_outdated_master,
-                                  only_a_volume_that_the_leader_keeps_refusing_is_set_aside,
-                                  a_superseded_volume_stays_while_an_object_may_need_it,
-                                  an_index_is_given_up_only_if_this_store_lacks_its_changes,
-                                  NULL};
-    return run_tests("returning", tests);
+    const TTest *const tests[] = {
+        a_takeover_trusts_no_index_of_a_cluster,
+        a_takeover_raises_the_log_even_if_the_clock_is_behind,
+        an_announced_roster_stops_an_outdated_master,
+        a_master_that_turns_out_to_have_no_roster_is_outdated,
+        a_machine_that_was_only_left_out_keeps_its_master_but_has_its_volumes_judged,
+        only_a_volume_that_the_leader_keeps_refusing_is_set_aside,
+        a_superseded_volume_stays_while_an_object_may_need_it,
+        an_index_is_given_up_only_if_this_store_lacks_its_changes,
+        NULL};
+    return run_tests("tool_returning", tests);
 }

@@ -9,7 +9,8 @@
  * three members of etcd.
  *
  * prepare() resets the machine with a roster. respond() sets the response to all requests that
- * contain a text, and the last match counts. `done` records what the code has done.
+ * contain a text, and the last match counts. `done` records what the code has done. `home` is the
+ * machine's disk, and `options` has the command's options.
  *
  * A token lets a machine join a store, and has a copy of the store's roster and volumes. To give up
  * a disk is to declare its files lost.
@@ -44,35 +45,63 @@ FAKE(bool, network_accepts, const char *host UNUSED, unsigned port UNUSED)
 /* Adds a volume for each letter, and marks those in `lost` as lost. */
 static void add_volumes(struct member_volumes *volumes, const char *letters, const char *lost)
 {
-    for (char name[] = "?:3001"; (name[0] = *letters); letters++)
-        ck_assert(member_volumes_add(volumes, name, name, has(lost, *letters)));
+    for (const char *letter = letters; *letter; letter++) {
+        char name[] = "?:3001";
+        name[0] = *letter;
+        ck_assert(member_volumes_add(volumes, name, name, has(lost, *letter)));
+    }
 }
 
 START_TEST(a_token_replaces_only_the_lost_sole_master_of_its_store)
 {
     static const struct {
-        const char *name, *roster;
+        const char *name;
+        const char *roster;    /* The roster in the token. */
         const char *lost;      /* The volumes that the token marks as lost. */
         const char *announced; /* The roster that "b" has by now. */
-        bool replaces, has_record, is_other_store;
-        bool is_refused, takes_over;
+        bool replaces;         /* The option --replace is given. */
+        bool has_record;       /* The machine has joined a store before. */
+        bool is_other_store;
+
+        /* The expected results. */
+        bool is_refused;
+        bool takes_over; /* The machine becomes the sole master in place of "f". */
     } rows[] = {
-        {"the sole master is replaced", "single f - fbc", .replaces = true, .takes_over = true},
-        {"one other machine is left", "single f - fbc", "c", .replaces = true, .takes_over = true},
-        {"no other machine is left", "single f - fbc", "bc", .replaces = true, .is_refused = true},
-        {"without --replace", .roster = "single f - fbc"},
-        {"the master is elsewhere", "single b - fbc", .replaces = true},
-        {"the store has a cluster", "cluster f fbc fbc", .replaces = true},
-        {"a cluster has formed since", "single f - fbc", .announced = "cluster f fbc fbc",
+        {.name = "the sole master is replaced",
+         .roster = "single f - fbc",
+         .replaces = true,
+         .takes_over = true},
+        {.name = "one other machine is left",
+         .roster = "single f - fbc",
+         .lost = "c",
+         .replaces = true,
+         .takes_over = true},
+        {.name = "no other machine is left",
+         .roster = "single f - fbc",
+         .lost = "bc",
+         .replaces = true,
+         .is_refused = true},
+        {.name = "without --replace", .roster = "single f - fbc"},
+        {.name = "the master is elsewhere", .roster = "single b - fbc", .replaces = true},
+        {.name = "the store has a cluster", .roster = "cluster f fbc fbc", .replaces = true},
+        {.name = "a cluster has formed since",
+         .roster = "single f - fbc",
+         .announced = "cluster f fbc fbc",
          .replaces = true},
-        {"the machine has a record", "single f - fbc", .replaces = true, .has_record = true},
-        {"the record is another store's", "single f - fbc", .has_record = true,
-         .is_other_store = true, .is_refused = true},
+        {.name = "the machine has a record",
+         .roster = "single f - fbc",
+         .replaces = true,
+         .has_record = true},
+        {.name = "the record is another store's",
+         .roster = "single f - fbc",
+         .has_record = true,
+         .is_other_store = true,
+         .is_refused = true},
     };
 
     FOR_EACH (row, rows) {
         prepare(NULL);
-        options.replace.count = row->replaces;
+        options.replace.count = row->replaces ? 1 : 0;
         self.is_new = !row->has_record;
         self.token =
             (struct token){.master = "f:3000", .replicas = 2, .roster = new_roster(row->roster)};
@@ -91,15 +120,22 @@ START_TEST(a_token_replaces_only_the_lost_sole_master_of_its_store)
         }
 
         ck_row(join_load_token(&self) == !row->is_refused);
-        ck_row(record.takes_over == row->takes_over && record.needs_rebuild == row->takes_over);
-        ck_row(record.joined == !row->takes_over && home->replaces == row->takes_over);
+        ck_row(record.takes_over == row->takes_over);
+        ck_row(record.needs_rebuild == row->takes_over);
+        ck_row(record.joined == !row->takes_over);
+        ck_row(home->replaces == row->takes_over);
         /* A token that is accepted supplies the cluster secret. */
         ck_row(record.secured == !row->is_refused);
         if (row->takes_over) {
             const struct member_volume *volumes = record.volumes.items;
             expect_roster(row->name, record.roster, "single a - abc");
-            ck_row(!strcmp(record.host, "f") && self.port == 3000 && record.volumes.count == 3);
-            ck_row(volumes[0].lost && !volumes[1].lost && volumes[2].lost == has(row->lost, 'c'));
+            ck_row(!strcmp(record.host, "f"));
+            ck_row(self.port == 3000);
+            ck_row(record.volumes.count == 3);
+            /* The volumes are those of "f", "b" and "c". The replaced volume counts as lost. */
+            ck_row(volumes[0].lost);
+            ck_row(!volumes[1].lost);
+            ck_row(volumes[2].lost == has(row->lost, 'c'));
         }
 
         roster_free(announced);
@@ -113,18 +149,19 @@ START_TEST(a_machine_joins_only_its_store_and_hides_no_unmounted_disk)
 {
     static const struct {
         const char *name;
-        /* `peers` is the number of machines in --machines. With `is_known`, the store already has a
-         * volume at the address of this machine's empty directory. */
-        unsigned peers, replicas;
-        bool is_other_store, is_known, replaces;
-        bool joins;
+        unsigned peers; /* The number of machines in --machines. */
+        unsigned replicas;
+        bool is_other_store;
+        bool is_known; /* The store already has a volume at the address of the empty directory. */
+        bool replaces; /* The option --replace is given. */
+        bool joins;    /* The expected result. */
     } rows[] = {
-        {"a new disk", .joins = true},
-        {"another store", .is_other_store = true},
-        {"an empty directory at a known address", .replicas = 2, .is_known = true},
-        {"--replace", .is_known = true, .replaces = true, .joins = true},
-        {"--machines", .peers = 2, .replicas = 2, .is_known = true, .joins = true},
-        {"--machines with one replica", .peers = 2, .replicas = 1, .is_known = true},
+        {.name = "a new disk", .joins = true},
+        {.name = "another store", .is_other_store = true},
+        {.name = "an empty directory at a known address", .replicas = 2, .is_known = true},
+        {.name = "--replace", .is_known = true, .replaces = true, .joins = true},
+        {.name = "--machines", .peers = 2, .replicas = 2, .is_known = true, .joins = true},
+        {.name = "--machines with one replica", .peers = 2, .replicas = 1, .is_known = true},
     };
 
     FOR_EACH (row, rows) {
@@ -133,7 +170,8 @@ START_TEST(a_machine_joins_only_its_store_and_hides_no_unmounted_disk)
         options.peers.count = row->peers;
         record.replicas = row->replicas;
         home->replaces = row->replaces;
-        record.store[0] = row->is_other_store ? '1' : '0';
+        if (row->is_other_store)
+            record.store[0] = '1';
         roster_format(record.roster, NULL, respond("/admin/machines", 200, ""));
         buf_addf(respond("/admin/volumes", 200, ""),
                  "{\"volumes\":[{\"name\":\"%s\",\"address\":\"%s\",\"zone\":\"z\"}]}", address,
@@ -160,68 +198,97 @@ FAKE(enum status, volume_file_head, struct http_fetcher *fetcher UNUSED,
     char letter = file->address[0];
     *copy = (struct volume_copy){
         .exists = !has("de", letter), .is_unsealed = letter == 'u', .md5 = MD5};
+    /* A fragment's MD5 also differs from that of its object. */
     if (letter == 'o' || label_is_fragment(file->label))
         copy->md5[0] = '0';
     *why = 0;
     return letter == 'd' ? ST_UNAVAILABLE : ST_OK;
 }
 
+/* These are the bits for an object's files in the masks `corrupt` and `missing`. */
+enum { FIRST_FILE = 1 << 0, SECOND_FILE = 1 << 1 };
+
 struct object_row {
-    const char *name, *volumes; /* `volumes` has a letter for each replica or fragment. */
-    uint64_t corrupt, missing;  /* In these masks, 1 is the first volume, and 2 the second. */
-    bool is_coded, is_acknowledged, has_local_file;
-    bool is_lost; /* Giving up "g" would lose the object, and must be refused. */
+    const char *name;
+    const char *volumes; /* A letter for each replica or fragment. */
+    uint64_t corrupt;
+    uint64_t missing;
+    bool is_coded;        /* The files are fragments of the erasure code 2+1. */
+    bool is_acknowledged; /* The operator has acknowledged the object's loss. */
+    bool has_local_file;  /* This machine's volume really has the replica. */
+    bool is_lost;         /* Giving up "g" would lose the object, and must be refused. */
 };
 
+static void fill_record(struct record *object, const struct object_row *row)
+{
+    const struct manifest manifest = {
+        .code = {2, 1}, .size = 10, .md5 = MD5, .fragments = {MD5, MD5, MD5}};
+    if (row->is_coded)
+        ck_row(record_set_manifest(object, &manifest) == ST_OK);
+
+    for (size_t i = 0; row->volumes[i]; i++) {
+        char location[] = "?:3001";
+        location[0] = row->volumes[i];
+        const struct label fragment = {.code = manifest.code, .number = (uint8_t)(i + 1)};
+        const struct object_file file = {location, row->is_coded ? fragment : REPLICA_LABEL};
+        ck_row(record_add_file(object, file) == ST_OK);
+    }
+
+    object->bad.corrupt = row->corrupt;
+    object->bad.missing = row->missing;
+    object->suspect = row->corrupt || row->missing;
+    object->loss_acknowledged = row->is_acknowledged;
+}
+
+/* Adds the object's entries to the batch, and creates its local file if the row has one. */
 static void add_object(struct ldb_batch *batch, const char *name, const struct object_row *row)
 {
     SCOPED_RECORD object = {.state = KEY_LIVE, .generation = 5, .md5 = MD5};
-    SCOPED_BUF value = BUF_INIT, work = BUF_INIT, work_name = BUF_INIT, path = BUF_INIT;
-    const struct manifest manifest = {
-        .code = {2, 1}, .size = 10, .md5 = MD5, .fragments = {MD5, MD5, MD5}};
+    fill_record(&object, row);
     struct key key;
-    ck_row(!row->is_coded || !record_set_manifest(&object, &manifest));
-    for (size_t i = 0; row->volumes[i]; i++) {
-        char location[] = "?:3001";
-        const struct label fragment = {manifest.code, (uint8_t)(i + 1)};
-        location[0] = row->volumes[i];
-        ck_row(!record_add_file(
-            &object, (struct object_file){location, row->is_coded ? fragment : REPLICA_LABEL}));
-    }
-    object.bad.corrupt = row->corrupt;
-    object.bad.missing = row->missing;
-    object.suspect = row->corrupt || row->missing;
-    object.loss_acknowledged = row->is_acknowledged;
-    ck_row(!key_from_bytes(&key, name, strlen(name)) && record_encode(&object, &key, &value));
+    ck_row(key_from_bytes(&key, name, strlen(name)) == ST_OK);
+
+    SCOPED_BUF value = BUF_INIT;
+    ck_row(record_encode(&object, &key, &value));
     ldb_batch_put(batch, key.bytes, key.len, value.data, value.len);
-    buf_addf(&work_name, INDEX_WORK "%s", name);
-    if (record_encode_work(&object, &work))
+
+    /* The index keeps an object's pending work in a separate entry. */
+    SCOPED_BUF work = BUF_INIT;
+    if (record_encode_work(&object, &work)) {
+        SCOPED_BUF work_name = BUF_INIT;
+        buf_addf(&work_name, INDEX_WORK "%s", name);
         ldb_batch_put(batch, work_name.data, work_name.len, work.data, work.len);
-    buf_adds(&path, "volume");
-    ck_row(!name_path(&path, &key, object.generation, object.naming, REPLICA_LABEL));
-    if (row->has_local_file)
+    }
+
+    if (row->has_local_file) {
+        SCOPED_BUF path = BUF_INIT;
+        buf_adds(&path, "volume");
+        ck_row(name_path(&path, &key, object.generation, object.naming, REPLICA_LABEL) == ST_OK);
         put_file(buf_text(&path), "x");
+    }
 }
 
 /* The row's object lies between two that are safe. */
 static void write_index(const struct object_row *row)
 {
     const struct object_row safe = {"a safe object", .volumes = "gb"};
-    SCOPED_BUF path = BUF_INIT;
-    struct ldb *db;
     struct ldb_batch *batch = ldb_batch_new();
-    char *error = NULL;
     add_object(batch, "/a", &safe);
     add_object(batch, "/k", row);
     add_object(batch, "/z", &safe);
+
+    SCOPED_BUF path = BUF_INIT;
     buf_addf(&path, "%s/index", home->path);
+    struct ldb *db;
+    char *error = NULL;
     ck_row(!ldb_open(&db, buf_text(&path), &(struct ldb_options){.create = true}, &error));
     ck_row(!ldb_write(db, batch, false, &error));
     ldb_batch_free(batch);
     ldb_close(db);
 }
 
-/* The volume "r" has been removed, and "l" is lost. */
+/* Resets the machine, which is about to give up "g". The volume "r" has been removed, and "l" is
+ * lost. The store does not know "x", and this machine's own volume is "a". */
 static void prepare_giving_up(const char *roster)
 {
     prepare(roster);
@@ -234,25 +301,28 @@ static void prepare_giving_up(const char *roster)
 START_TEST(a_disk_is_given_up_only_if_its_objects_stay_readable)
 {
     static const struct object_row rows[] = {
-        {"the only replica", "g", .is_lost = true},
-        {"an object on other disks", .volumes = "e"},
-        {"a replica on another machine", .volumes = "gb"},
-        {"a local replica", "ga", .has_local_file = true},
-        {"a local replica has vanished", "ga", .is_lost = true},
-        {"a remote replica has vanished", "eg", .is_lost = true},
-        {"a corrupt replica", "bg", .corrupt = 1, .is_lost = true},
-        {"the corrupt replica leaves", "bg", .corrupt = 2},
-        {"other content", "go", .is_lost = true},
-        {"a volume is down", "gd", .is_lost = true},
-        {"a third volume is up", .volumes = "gdb"},
-        {"a lost volume", "gl", .is_lost = true},
-        {"a removed volume", "gr", .is_lost = true},
-        {"an unknown volume", "gx", .is_lost = true},
-        {"an acknowledged loss", "g", .missing = 1, .is_acknowledged = true},
+        {.name = "the only replica", .volumes = "g", .is_lost = true},
+        {.name = "an object on other disks", .volumes = "e"},
+        {.name = "a replica on another machine", .volumes = "gb"},
+        {.name = "a local replica", .volumes = "ga", .has_local_file = true},
+        {.name = "a local replica has vanished", .volumes = "ga", .is_lost = true},
+        {.name = "a remote replica has vanished", .volumes = "eg", .is_lost = true},
+        {.name = "a corrupt replica", .volumes = "bg", .corrupt = FIRST_FILE, .is_lost = true},
+        {.name = "the corrupt replica leaves", .volumes = "bg", .corrupt = SECOND_FILE},
+        {.name = "other content", .volumes = "go", .is_lost = true},
+        {.name = "a volume is down", .volumes = "gd", .is_lost = true},
+        {.name = "a third volume is up", .volumes = "gdb"},
+        {.name = "a lost volume", .volumes = "gl", .is_lost = true},
+        {.name = "a removed volume", .volumes = "gr", .is_lost = true},
+        {.name = "an unknown volume", .volumes = "gx", .is_lost = true},
+        {.name = "an acknowledged loss",
+         .volumes = "g",
+         .missing = FIRST_FILE,
+         .is_acknowledged = true},
         /* The code is 2+1, so an object needs two fragments. */
-        {"enough fragments", "gbc", .is_coded = true},
-        {"too few fragments", "gbe", .is_coded = true, .is_lost = true},
-        {"an unsealed fragment", "gbu", .is_coded = true, .is_lost = true},
+        {.name = "enough fragments", .volumes = "gbc", .is_coded = true},
+        {.name = "too few fragments", .volumes = "gbe", .is_coded = true, .is_lost = true},
+        {.name = "an unsealed fragment", .volumes = "gbu", .is_coded = true, .is_lost = true},
     };
 
     FOR_EACH (row, rows) {
@@ -260,26 +330,45 @@ START_TEST(a_disk_is_given_up_only_if_its_objects_stay_readable)
         write_index(row);
         ck_row(giving_up_check(&self) == !row->is_lost);
     }
-
-    /* No disk is given up without an index that can be read. */
-    prepare_giving_up("single a - ab");
-    ck_assert_msg(!giving_up_check(&self), "a disk was given up without an index");
-    put_file("index/CURRENT", "corrupt");
-    ck_assert_msg(!giving_up_check(&self), "a disk was given up with an unreadable index");
 }
 END_TEST
 
+START_TEST(no_disk_is_given_up_without_an_index)
+{
+    prepare_giving_up("single a - ab");
+
+    ck_assert(!giving_up_check(&self));
+}
+END_TEST
+
+START_TEST(no_disk_is_given_up_with_an_unreadable_index)
+{
+    prepare_giving_up("single a - ab");
+    put_file("index/CURRENT", "corrupt");
+
+    ck_assert(!giving_up_check(&self));
+}
+END_TEST
+
+/* The master of "b" counts the objects that depend on the leaving volumes. */
 START_TEST(a_machine_without_a_master_needs_the_count_of_another)
 {
     static const struct {
-        const char *name, *counts;
+        const char *name;
+        const char *counts; /* The master's response. */
         bool gives_up;
     } rows[] = {
-        {"no last replica", "{\"keys\":9,\"last_readable\":0,\"last_unreadable\":0}", true},
-        {"a readable one", "{\"keys\":9,\"last_readable\":1,\"last_unreadable\":0}", false},
-        {"an unreadable one", "{\"keys\":9,\"last_readable\":0,\"last_unreadable\":1}", false},
-        {"an older master", "{\"keys\":9}", false},
-        {"an empty response", "", false},
+        {.name = "no last replica",
+         .counts = "{\"keys\":9,\"last_readable\":0,\"last_unreadable\":0}",
+         .gives_up = true},
+        {.name = "a readable one",
+         .counts = "{\"keys\":9,\"last_readable\":1,\"last_unreadable\":0}",
+         .gives_up = false},
+        {.name = "an unreadable one",
+         .counts = "{\"keys\":9,\"last_readable\":0,\"last_unreadable\":1}",
+         .gives_up = false},
+        {.name = "an older master", .counts = "{\"keys\":9}", .gives_up = false},
+        {.name = "an empty response", .counts = "", .gives_up = false},
     };
 
     FOR_EACH (row, rows) {
@@ -299,18 +388,25 @@ END_TEST
 START_TEST(the_banner_names_the_size_above_which_objects_are_coded)
 {
     static const struct {
-        const char *name, *given, *expected;
-    } rows[] = {{"the default", NULL, "Objects above 1 MiB are converted"},
-                {"a setting", "4KiB", "Objects above 4KiB are converted"}};
+        const char *name;
+        const char *erasure_above; /* The option's value, or NULL. */
+        const char *expected;
+    } rows[] = {{.name = "the default",
+                 .erasure_above = NULL,
+                 .expected = "Objects above 1 MiB are converted"},
+                {.name = "a setting",
+                 .erasure_above = "4KiB",
+                 .expected = "Objects above 4KiB are converted"}};
     const struct store_status status = {.has_erasure = true,
                                         .erasure = {.code = "2+1", .waiting = "", .warning = ""}};
 
     FOR_EACH (row, rows) {
         prepare("single a - a");
-        if (row->given)
-            ck_assert(given_set(&options.given, "erasure-above", row->given));
+        if (row->erasure_above)
+            ck_assert(given_set(&options.given, "erasure-above", row->erasure_above));
 
-        banner_print(&self, &status, true);
+        const bool disks_up = true;
+        banner_print(&self, &status, disks_up);
         ck_row(strstr(buf_text(&done.said), row->expected));
 
         given_free(options.given);
@@ -324,8 +420,10 @@ int main(void)
     const TTest *const tests[] = {a_token_replaces_only_the_lost_sole_master_of_its_store,
                                   a_machine_joins_only_its_store_and_hides_no_unmounted_disk,
                                   a_disk_is_given_up_only_if_its_objects_stay_readable,
+                                  no_disk_is_given_up_without_an_index,
+                                  no_disk_is_given_up_with_an_unreadable_index,
                                   a_machine_without_a_master_needs_the_count_of_another,
                                   the_banner_names_the_size_above_which_objects_are_coded,
                                   NULL};
-    return run_tests("start", tests);
+    return run_tests("tool_start", tests);
 }
