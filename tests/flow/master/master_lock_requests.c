@@ -1,12 +1,10 @@
 /*
- * What S3 requests make of locks: the headers of an upload, later changes, the bypass, and the
- * headers that report a lock or an expiry.
+ * Tests the S3 requests and headers that set, change or report an object's lock, or its expiry.
  *
- * A row has a name and the handler to run, which is optionally followed by the request's XML body,
- * the object's stored headers, and the expected trace. The trace shows what the handler stores and
- * responds, such as "NAME=VALUE 200 ". `error` is the expected refusal. The bucket has object lock
- * unless `plain_bucket` is set. A stored retention ends at a time in milliseconds, so 5001 is SOON.
- * A lock is LOST if the internal object that held it cannot be recovered.
+ * A lock is a retention or a legal hold. Each row runs one handler for the object "k" in the bucket
+ * "b". The fakes write a trace of what the handler stores and responds, such as "NAME=VALUE 200 ".
+ * A stored retention ends at a time in milliseconds, so 5001 is SOON. A lock is LOST if the
+ * internal object that held it cannot be recovered.
  */
 #include "common/format/objects/properties.h"
 #include "master/buckets/lifecycle.h"
@@ -28,26 +26,19 @@
 #include "master/shards/old_servers.h"
 #include "tests/flow/fakes/fake_base.h"
 #include "tests/unit/fake.h"
+#include "tests/unit/rows.h"
 
 /* The trusted time is NOW, and the system clock is far ahead of it. */
 #define NOW  "1970-01-01T00:00:05.000Z"
 #define SOON "1970-01-01T00:00:05.001Z"
-#define MODE(value)                                                                                \
-    {                                                                                              \
-        S3_LOCK_MODE, value                                                                        \
-    }
-#define UNTIL(value)                                                                               \
-    {                                                                                              \
-        S3_LOCK_UNTIL, value                                                                       \
-    }
-#define HOLD(value)                                                                                \
-    {                                                                                              \
-        S3_LOCK_LEGAL_HOLD, value                                                                  \
-    }
-#define BYPASS(value)                                                                              \
-    {                                                                                              \
-        "x-amz-bypass-governance-retention", value                                                 \
-    }
+
+/* The headers of a request. */
+#define MODE(text)   S3_LOCK_MODE, (text)
+#define UNTIL(text)  S3_LOCK_UNTIL, (text)
+#define HOLD(text)   S3_LOCK_LEGAL_HOLD, (text)
+#define BYPASS(text) "x-amz-bypass-governance-retention", (text)
+
+/* The stored headers of an object. */
 #define GOVERNED PROPERTY_RETENTION ": GOVERNANCE 5001\n"
 #define HELD     PROPERTY_LEGAL_HOLD ": ON\n"
 #define RELEASED PROPERTY_LEGAL_HOLD ": OFF\n"
@@ -55,20 +46,34 @@
 
 enum { HEADERS_MAX = 3, DAY_MS = 86400000, GENERATION = 7 };
 
-/* The fakes respond as the current row says. */
-static const struct row {
+struct row {
     const char *name;
-    void (*start)(struct s3 *s3);
-    const char *body, *stored, *trace;
+
+    /* The request. */
+    void (*handler)(struct s3 *s3);
+    const char *body; /* The XML inside its root element. */
     struct http_header headers[HEADERS_MAX];
-    enum s3_error error;
-    enum action denied; /* By default, this is an action that no row needs. */
+    uint64_t receipt_age_ms; /* The request began this long ago. */
+    bool is_admin;
+    enum action
+        denied; /* The sender may not do this. By default, it is an action that no row needs. */
+
+    /* The object and the store. */
+    const char *stored; /* The object's stored headers. */
+    bool is_noncurrent;
+    bool has_failed_write; /* An earlier change of the lock has failed, and may have left files. */
+    bool plain_bucket;     /* The bucket has no object lock. */
     enum status
-        old_servers; /* ST_CONFLICT if a server is too old, ST_UNAVAILABLE if one is down. */
-    enum status edit_error;
-    uint64_t receipt_age_ms;
-    bool plain_bucket, is_admin, has_failed_write, is_noncurrent;
-} * row;
+        old_servers;        /* ST_CONFLICT if a server is too old, ST_UNAVAILABLE if one is down. */
+    enum status edit_error; /* The change is submitted, and fails with this status. */
+
+    /* The expected outcome. By default, the trace is empty, and there is no refusal. */
+    const char *trace;
+    enum s3_error error;
+};
+
+/* The fakes respond as this row says. */
+static const struct row *row;
 
 static struct bucket_settings settings;
 static enum s3_error refusal;
@@ -153,7 +158,8 @@ FAKE(void, stored_find_eager, struct worker *worker UNUSED, struct stored *objec
 FAKE(enum status, edit_submit, struct worker *worker UNUSED, const struct key *key UNUSED,
      const struct edit_flow *flow, const struct edit_operation *op)
 {
-    ck_assert(flow == &sidecar_flow && op->version.generation == GENERATION);
+    ck_assert(flow == &sidecar_flow);
+    ck_assert(op->version.generation == GENERATION);
     note("%s=%s%s", op->sidecar->name, op->sidecar->value, op->bypass_governance ? " bypass" : "");
     op->done(op->arg, row->edit_error, NULL, "");
     return ST_OK;
@@ -214,22 +220,29 @@ FAKE(void, http_reply_headerf, struct http_request *req, const char *name, const
 
 /* --- Tests --- */
 
-static void run_request(void)
+static void run_and_check(const struct row *next)
 {
+    row = next;
     static const struct config config = {.lifecycle_day_ms = DAY_MS,
                                          .abandon_after_ms = 7 * DAY_MS};
     struct master master = {.config = &config};
     struct worker worker = {.master = &master};
     struct receipt receipt = {.age_ms = row->receipt_age_ms};
-    struct s3 s3 = {
-        .worker = &worker, .bucket_len = 3, .receipt = receipt.age_ms ? &receipt : NULL};
-    ck_assert_int_eq(key_from_bytes(&s3.key, "/b/k", 4), ST_OK);
+    struct s3 s3 = {.worker = &worker,
+                    .bucket_len = strlen("/b/"),
+                    .receipt = receipt.age_ms ? &receipt : NULL};
+    ck_assert_int_eq(key_from_bytes(&s3.key, "/b/k", strlen("/b/k")), ST_OK);
+    /* Any pointer other than NULL turns object lock on. */
     settings.parsed[SETTING_OBJECT_LOCK] = row->plain_bucket ? NULL : &settings;
     refusal = S3_OK;
     trace[0] = 0;
-    row->start(&s3);
-    ck_assert_msg(refusal == row->error && !strcmp(trace, row->trace ? row->trace : ""),
-                  "%s: error %d, '%s'", row->name, refusal, trace);
+
+    row->handler(&s3);
+
+    const char *expected_trace = row->trace ? row->trace : "";
+    ck_assert_msg(refusal == row->error, "%s: error %d", row->name, refusal);
+    ck_assert_msg(strcmp(trace, expected_trace) == 0, "%s: '%s'", row->name, trace);
+
     if (s3.clear)
         s3.clear(s3.state);
     free(s3.state);
@@ -237,14 +250,16 @@ static void run_request(void)
     buf_free(&s3.xml);
 }
 
-static void upload(struct s3 *s3)
+/* The part of PutObject that turns the request's headers into stored headers. */
+static void put_object(struct s3 *s3)
 {
     SCOPED_BUF lines = BUF_INIT;
     if (s3_collect_lock(s3, &lines))
         note("%sstored", buf_text(&lines));
 }
 
-static void create(struct s3 *s3)
+/* The part of CreateBucket that chooses the initial settings. */
+static void create_bucket(struct s3 *s3)
 {
     struct settings_change change = {0};
     if (s3_initial_lock(s3, &change))
@@ -252,147 +267,352 @@ static void create(struct s3 *s3)
              change.text[SETTING_OBJECT_LOCK] ? "locked " : "");
 }
 
-START_TEST(new_objects_and_buckets_get_the_requested_lock)
+START_TEST(a_new_object_gets_the_requested_lock_if_it_is_valid)
 {
     static const struct row rows[] = {
-        {"no lock", upload, .trace = "stored "},
-        {"a retention and a hold", upload, .headers = {MODE("GOVERNANCE"), UNTIL(SOON), HOLD("ON")},
+        {.name = "no lock", .handler = put_object, .trace = "stored "},
+        {.name = "a retention and a hold",
+         .handler = put_object,
+         .headers = {{MODE("GOVERNANCE")}, {UNTIL(SOON)}, {HOLD("ON")}},
          .trace = GOVERNED HELD "stored "},
-        {"only a hold", upload, .headers = {HOLD("ON")}, .trace = HELD "stored "},
-        {"no hold", upload, .headers = {HOLD("OFF")}, .trace = RELEASED "stored "},
-        {"only a mode", upload, .headers = {MODE("GOVERNANCE")}, S3_InvalidArgument},
-        {"only a date", upload, .headers = {UNTIL(SOON)}, S3_InvalidArgument},
-        {"an unknown mode", upload, .headers = {MODE("NEVER"), UNTIL(SOON)}, S3_InvalidArgument},
-        {"an unknown hold", upload, .headers = {HOLD("YES")}, S3_InvalidArgument},
-        {"a hold in lower case", upload, .headers = {HOLD("on")}, S3_InvalidArgument},
-        {"no date", upload, .headers = {MODE("GOVERNANCE"), UNTIL("tomorrow")}, S3_InvalidArgument},
-        {"the date has come", upload, .headers = {MODE("COMPLIANCE"), UNTIL(NOW)},
-         S3_InvalidArgument},
-        {"it came during the upload", upload, .headers = {MODE("COMPLIANCE"), UNTIL(NOW)},
-         .receipt_age_ms = 1, .trace = PROPERTY_RETENTION ": COMPLIANCE 5000\nstored "},
-        {"plain bucket: empty headers", upload, .headers = {MODE(""), UNTIL(""), HOLD("")},
-         .plain_bucket = true, .trace = "stored "},
-        {"plain bucket: no hold", upload, .headers = {HOLD("off")}, .plain_bucket = true,
+        {.name = "only a hold",
+         .handler = put_object,
+         .headers = {{HOLD("ON")}},
+         .trace = HELD "stored "},
+        {.name = "no hold",
+         .handler = put_object,
+         .headers = {{HOLD("OFF")}},
+         .trace = RELEASED "stored "},
+        {.name = "only a mode",
+         .handler = put_object,
+         .headers = {{MODE("GOVERNANCE")}},
+         .error = S3_InvalidArgument},
+        {.name = "only a date",
+         .handler = put_object,
+         .headers = {{UNTIL(SOON)}},
+         .error = S3_InvalidArgument},
+        {.name = "an unknown mode",
+         .handler = put_object,
+         .headers = {{MODE("NEVER")}, {UNTIL(SOON)}},
+         .error = S3_InvalidArgument},
+        {.name = "an unknown hold",
+         .handler = put_object,
+         .headers = {{HOLD("YES")}},
+         .error = S3_InvalidArgument},
+        {.name = "a hold in lower case",
+         .handler = put_object,
+         .headers = {{HOLD("on")}},
+         .error = S3_InvalidArgument},
+        {.name = "no date",
+         .handler = put_object,
+         .headers = {{MODE("GOVERNANCE")}, {UNTIL("tomorrow")}},
+         .error = S3_InvalidArgument},
+        {.name = "the date has come",
+         .handler = put_object,
+         .headers = {{MODE("COMPLIANCE")}, {UNTIL(NOW)}},
+         .error = S3_InvalidArgument},
+        {.name = "the date came during the upload",
+         .handler = put_object,
+         .headers = {{MODE("COMPLIANCE")}, {UNTIL(NOW)}},
+         .receipt_age_ms = 1,
+         .trace = PROPERTY_RETENTION ": COMPLIANCE 5000\nstored "},
+        {.name = "plain bucket: empty headers",
+         .handler = put_object,
+         .headers = {{MODE("")}, {UNTIL("")}, {HOLD("")}},
+         .plain_bucket = true,
          .trace = "stored "},
-        {"plain bucket: a hold", upload, .headers = {HOLD("ON")}, S3_InvalidRequest,
+        {.name = "plain bucket: no hold",
+         .handler = put_object,
+         .headers = {{HOLD("off")}},
+         .plain_bucket = true,
+         .trace = "stored "},
+        {.name = "plain bucket: a hold",
+         .handler = put_object,
+         .headers = {{HOLD("ON")}},
+         .error = S3_InvalidRequest,
          .plain_bucket = true},
-        {"plain bucket: a retention", upload,
-         .headers = {MODE("GOVERNANCE"), UNTIL(SOON), HOLD("OFF")}, S3_InvalidRequest,
+        {.name = "plain bucket: a retention",
+         .handler = put_object,
+         .headers = {{MODE("GOVERNANCE")}, {UNTIL(SOON)}, {HOLD("OFF")}},
+         .error = S3_InvalidRequest,
          .plain_bucket = true},
-
-        {"a plain bucket", create, .headers = {{S3_BUCKET_LOCK, "false"}}, .trace = "created "},
-        {"a locked bucket", create, .headers = {{S3_BUCKET_LOCK, "True"}},
-         .trace = "versioned locked created "},
-        {"without the permission", create, .headers = {{S3_BUCKET_LOCK, "true"}}, S3_AccessDenied,
-         .denied = ACTION_PutBucketObjectLockConfiguration},
-        {"with an old server", create, .headers = {{S3_BUCKET_LOCK, "true"}}, S3_InvalidBucketState,
-         .old_servers = ST_CONFLICT},
-        {"with an unknown server", create, .headers = {{S3_BUCKET_LOCK, "true"}},
-         S3_ServiceUnavailable, .old_servers = ST_UNAVAILABLE},
     };
-    for (row = rows; row < rows + sizeof rows / sizeof *rows; row++)
-        run_request();
+
+    FOR_EACH (next, rows)
+        run_and_check(next);
 }
 END_TEST
 
-#define RETAIN(mode, date)                                                                         \
-    s3_put_retention, "<Mode>" mode "</Mode><RetainUntilDate>" date "</RetainUntilDate>"
-#define SET_HOLD(status) s3_put_legal_hold, "<Status>" status "</Status>"
-#define REMOVE           s3_put_retention, ""
-#define REMOVED          PROPERTY_RETENTION "= 200 "
-
-START_TEST(a_change_of_a_lock_is_checked_and_submitted)
+START_TEST(a_new_bucket_gets_object_lock_on_request)
 {
     static const struct row rows[] = {
-        {"retain", RETAIN("COMPLIANCE", SOON), .trace = PROPERTY_RETENTION "=COMPLIANCE 5001 200 "},
-        {"a mode in lower case", RETAIN("governance", SOON), .error = S3_MalformedXML},
-        {"no date", RETAIN("GOVERNANCE", "tomorrow"), .error = S3_MalformedXML},
-        {"a past date", RETAIN("GOVERNANCE", NOW), .error = S3_InvalidArgument},
-        {"an unknown element", s3_put_retention, "<Days>1</Days>", .error = S3_MalformedXML},
-        {"retain in a plain bucket", RETAIN("GOVERNANCE", SOON), .plain_bucket = true,
-         .error = S3_InvalidRequest},
-        {"hold", SET_HOLD("ON"), .trace = PROPERTY_LEGAL_HOLD "=ON 200 "},
-        {"release", SET_HOLD("OFF"), HELD, .trace = PROPERTY_LEGAL_HOLD "=OFF 200 "},
-        {"an unknown status", SET_HOLD("on and off"), .error = S3_MalformedXML},
-        {"no status", s3_put_legal_hold, "", .error = S3_MalformedXML},
-        {"hold in a plain bucket", SET_HOLD("ON"), .plain_bucket = true,
-         .error = S3_InvalidRequest},
-
-        {"remove", REMOVE, GOVERNED, .trace = REMOVED},
-        {"the lock forbids it", REMOVE, GOVERNED, PROPERTY_RETENTION "= ",
-         .edit_error = ST_OBJECT_LOCKED, .error = S3_AccessDenied},
-        {"a bypass", REMOVE, GOVERNED, PROPERTY_RETENTION "= bypass 200 ",
-         .headers = {BYPASS("True")}},
-        {"a bypass that is off", REMOVE, GOVERNED, REMOVED, .headers = {BYPASS("false")}},
-        {"a bypass without the permission",
-         REMOVE,
-         GOVERNED,
-         REMOVED,
-         {BYPASS("true")},
-         .denied = ACTION_BypassGovernanceRetention},
-        {"nothing to remove", REMOVE, HELD, .trace = "200 "},
-        {"a failed write may have set it", REMOVE, "", REMOVED, .has_failed_write = true},
-        {"a lost lock", SET_HOLD("OFF"), LOST, .error = S3_ServiceUnavailable},
-        {"a lost lock and an admin", REMOVE, LOST, REMOVED, .is_admin = true},
-        {"an old server", SET_HOLD("ON"), .old_servers = ST_CONFLICT,
-         .error = S3_InvalidBucketState},
-        {"a server that is down", REMOVE, GOVERNED, REMOVED, .old_servers = ST_UNAVAILABLE},
-        {"an import", REMOVE, "", REMOVED, .headers = {{IMPORT_HEADER, "x"}}},
-        {"an import that may not lock", REMOVE, .headers = {{IMPORT_HEADER, "x"}}, S3_AccessDenied,
+        {.name = "a plain bucket",
+         .handler = create_bucket,
+         .headers = {{S3_BUCKET_LOCK, "false"}},
+         .trace = "created "},
+        {.name = "a locked bucket",
+         .handler = create_bucket,
+         .headers = {{S3_BUCKET_LOCK, "True"}},
+         .trace = "versioned locked created "},
+        {.name = "without the permission",
+         .handler = create_bucket,
+         .headers = {{S3_BUCKET_LOCK, "true"}},
+         .error = S3_AccessDenied,
          .denied = ACTION_PutBucketObjectLockConfiguration},
-        {"an import that may not notify", REMOVE, .headers = {{IMPORT_HEADER, "x"}},
-         S3_AccessDenied, .denied = ACTION_PutBucketNotification},
+        {.name = "with an old server",
+         .handler = create_bucket,
+         .headers = {{S3_BUCKET_LOCK, "true"}},
+         .error = S3_InvalidBucketState,
+         .old_servers = ST_CONFLICT},
+        {.name = "with an unknown server",
+         .handler = create_bucket,
+         .headers = {{S3_BUCKET_LOCK, "true"}},
+         .error = S3_ServiceUnavailable,
+         .old_servers = ST_UNAVAILABLE},
     };
-    for (row = rows; row < rows + sizeof rows / sizeof *rows; row++)
-        run_request();
+
+    FOR_EACH (next, rows)
+        run_and_check(next);
 }
 END_TEST
 
-static void head(struct s3 *s3)
+#define RETENTION_XML(mode, date) "<Mode>" mode "</Mode><RetainUntilDate>" date "</RetainUntilDate>"
+#define HOLD_XML(status)          "<Status>" status "</Status>"
+/* A request with an empty document removes the retention. This is the trace if it succeeds. */
+#define RETENTION_REMOVED PROPERTY_RETENTION "= 200 "
+
+START_TEST(a_change_of_a_lock_is_submitted_only_if_it_is_valid)
+{
+    static const struct row rows[] = {
+        {.name = "retain",
+         .handler = s3_put_retention,
+         .body = RETENTION_XML("COMPLIANCE", SOON),
+         .trace = PROPERTY_RETENTION "=COMPLIANCE 5001 200 "},
+        {.name = "a mode in lower case",
+         .handler = s3_put_retention,
+         .body = RETENTION_XML("governance", SOON),
+         .error = S3_MalformedXML},
+        {.name = "no date",
+         .handler = s3_put_retention,
+         .body = RETENTION_XML("GOVERNANCE", "tomorrow"),
+         .error = S3_MalformedXML},
+        {.name = "a past date",
+         .handler = s3_put_retention,
+         .body = RETENTION_XML("GOVERNANCE", NOW),
+         .error = S3_InvalidArgument},
+        {.name = "an unknown element",
+         .handler = s3_put_retention,
+         .body = "<Days>1</Days>",
+         .error = S3_MalformedXML},
+        {.name = "retain in a plain bucket",
+         .handler = s3_put_retention,
+         .body = RETENTION_XML("GOVERNANCE", SOON),
+         .plain_bucket = true,
+         .error = S3_InvalidRequest},
+        {.name = "hold",
+         .handler = s3_put_legal_hold,
+         .body = HOLD_XML("ON"),
+         .trace = PROPERTY_LEGAL_HOLD "=ON 200 "},
+        {.name = "release",
+         .handler = s3_put_legal_hold,
+         .body = HOLD_XML("OFF"),
+         .stored = HELD,
+         .trace = PROPERTY_LEGAL_HOLD "=OFF 200 "},
+        {.name = "an unknown status",
+         .handler = s3_put_legal_hold,
+         .body = HOLD_XML("on and off"),
+         .error = S3_MalformedXML},
+        {.name = "no status", .handler = s3_put_legal_hold, .body = "", .error = S3_MalformedXML},
+        {.name = "hold in a plain bucket",
+         .handler = s3_put_legal_hold,
+         .body = HOLD_XML("ON"),
+         .plain_bucket = true,
+         .error = S3_InvalidRequest},
+    };
+
+    FOR_EACH (next, rows)
+        run_and_check(next);
+}
+END_TEST
+
+START_TEST(a_change_of_a_lock_depends_on_permissions_and_on_the_store)
+{
+    static const struct row rows[] = {
+        {.name = "remove",
+         .handler = s3_put_retention,
+         .body = "",
+         .stored = GOVERNED,
+         .trace = RETENTION_REMOVED},
+        {.name = "the lock forbids it",
+         .handler = s3_put_retention,
+         .body = "",
+         .stored = GOVERNED,
+         .trace = PROPERTY_RETENTION "= ",
+         .edit_error = ST_OBJECT_LOCKED,
+         .error = S3_AccessDenied},
+        {.name = "a bypass",
+         .handler = s3_put_retention,
+         .body = "",
+         .stored = GOVERNED,
+         .trace = PROPERTY_RETENTION "= bypass 200 ",
+         .headers = {{BYPASS("True")}}},
+        {.name = "a bypass that is off",
+         .handler = s3_put_retention,
+         .body = "",
+         .stored = GOVERNED,
+         .trace = RETENTION_REMOVED,
+         .headers = {{BYPASS("false")}}},
+        {.name = "a bypass without the permission",
+         .handler = s3_put_retention,
+         .body = "",
+         .stored = GOVERNED,
+         .trace = RETENTION_REMOVED,
+         .headers = {{BYPASS("true")}},
+         .denied = ACTION_BypassGovernanceRetention},
+        {.name = "nothing to remove",
+         .handler = s3_put_retention,
+         .body = "",
+         .stored = HELD,
+         .trace = "200 "},
+        {.name = "a failed write may have set it",
+         .handler = s3_put_retention,
+         .body = "",
+         .stored = "",
+         .trace = RETENTION_REMOVED,
+         .has_failed_write = true},
+        {.name = "a lost lock",
+         .handler = s3_put_legal_hold,
+         .body = HOLD_XML("OFF"),
+         .stored = LOST,
+         .error = S3_ServiceUnavailable},
+        {.name = "a lost lock and an admin",
+         .handler = s3_put_retention,
+         .body = "",
+         .stored = LOST,
+         .trace = RETENTION_REMOVED,
+         .is_admin = true},
+        {.name = "an old server",
+         .handler = s3_put_legal_hold,
+         .body = HOLD_XML("ON"),
+         .old_servers = ST_CONFLICT,
+         .error = S3_InvalidBucketState},
+        {.name = "a server that is down",
+         .handler = s3_put_retention,
+         .body = "",
+         .stored = GOVERNED,
+         .trace = RETENTION_REMOVED,
+         .old_servers = ST_UNAVAILABLE},
+        {.name = "an import",
+         .handler = s3_put_retention,
+         .body = "",
+         .stored = "",
+         .trace = RETENTION_REMOVED,
+         .headers = {{IMPORT_HEADER, "x"}}},
+        {.name = "an import that may not lock",
+         .handler = s3_put_retention,
+         .body = "",
+         .headers = {{IMPORT_HEADER, "x"}},
+         .error = S3_AccessDenied,
+         .denied = ACTION_PutBucketObjectLockConfiguration},
+        {.name = "an import that may not notify",
+         .handler = s3_put_retention,
+         .body = "",
+         .headers = {{IMPORT_HEADER, "x"}},
+         .error = S3_AccessDenied,
+         .denied = ACTION_PutBucketNotification},
+    };
+
+    FOR_EACH (next, rows)
+        run_and_check(next);
+}
+END_TEST
+
+/* The part of HeadObject that reports the properties. */
+static void head_object(struct s3 *s3)
 {
     s3_property_headers(s3, row->stored);
 }
 
-START_TEST(a_lock_is_reported_to_those_who_may_read_it)
+START_TEST(a_request_for_a_retention_or_a_hold_returns_the_stored_value)
 {
     static const struct row rows[] = {
-        {"a retention", s3_get_retention, .stored = GOVERNED,
-         "Mode=GOVERNANCE RetainUntilDate=" SOON " 200 "},
-        {"no retention", s3_get_retention, .stored = HELD,
+        {.name = "a retention",
+         .handler = s3_get_retention,
+         .stored = GOVERNED,
+         .trace = "Mode=GOVERNANCE RetainUntilDate=" SOON " 200 "},
+        {.name = "no retention",
+         .handler = s3_get_retention,
+         .stored = HELD,
          .error = S3_NoSuchObjectLockConfiguration},
-        {"a lost retention", s3_get_retention, .stored = LOST, .error = S3_ServiceUnavailable},
-        {"a retention in a plain bucket", s3_get_retention, .plain_bucket = true,
+        {.name = "a lost retention",
+         .handler = s3_get_retention,
+         .stored = LOST,
+         .error = S3_ServiceUnavailable},
+        {.name = "a retention in a plain bucket",
+         .handler = s3_get_retention,
+         .plain_bucket = true,
          .error = S3_InvalidRequest},
-        {"a hold", s3_get_legal_hold, .stored = HELD, "Status=ON 200 "},
-        {"a released hold", s3_get_legal_hold, .stored = RELEASED, "Status=OFF 200 "},
-        {"no hold", s3_get_legal_hold, .stored = GOVERNED,
+        {.name = "a hold", .handler = s3_get_legal_hold, .stored = HELD, .trace = "Status=ON 200 "},
+        {.name = "a released hold",
+         .handler = s3_get_legal_hold,
+         .stored = RELEASED,
+         .trace = "Status=OFF 200 "},
+        {.name = "no hold",
+         .handler = s3_get_legal_hold,
+         .stored = GOVERNED,
          .error = S3_NoSuchObjectLockConfiguration},
-        {"a lost hold", s3_get_legal_hold, .stored = LOST, .error = S3_ServiceUnavailable},
-        {"a hold in a plain bucket", s3_get_legal_hold, .plain_bucket = true,
+        {.name = "a lost hold",
+         .handler = s3_get_legal_hold,
+         .stored = LOST,
+         .error = S3_ServiceUnavailable},
+        {.name = "a hold in a plain bucket",
+         .handler = s3_get_legal_hold,
+         .plain_bucket = true,
          .error = S3_InvalidRequest},
+    };
 
-        /* A HEAD reports only the properties that its sender may read. */
-        {"HEAD without a lock", head, .stored = ""},
-        {"HEAD of a released hold", head, .stored = RELEASED, S3_LOCK_LEGAL_HOLD "=OFF "},
-        {"HEAD hides the retention", head, .stored = GOVERNED HELD, S3_LOCK_LEGAL_HOLD "=ON ",
+    FOR_EACH (next, rows)
+        run_and_check(next);
+}
+END_TEST
+
+START_TEST(a_head_reports_only_the_properties_that_its_sender_may_read)
+{
+    static const struct row rows[] = {
+        {.name = "HEAD without a lock", .handler = head_object, .stored = ""},
+        {.name = "HEAD of a released hold",
+         .handler = head_object,
+         .stored = RELEASED,
+         .trace = S3_LOCK_LEGAL_HOLD "=OFF "},
+        {.name = "HEAD hides the retention",
+         .handler = head_object,
+         .stored = GOVERNED HELD,
+         .trace = S3_LOCK_LEGAL_HOLD "=ON ",
          .denied = ACTION_GetObjectRetention},
-        {"HEAD hides the hold", head, .stored = GOVERNED HELD,
-         S3_LOCK_MODE "=GOVERNANCE " S3_LOCK_UNTIL "=" SOON " ",
+        {.name = "HEAD hides the hold",
+         .handler = head_object,
+         .stored = GOVERNED HELD,
+         .trace = S3_LOCK_MODE "=GOVERNANCE " S3_LOCK_UNTIL "=" SOON " ",
          .denied = ACTION_GetObjectLegalHold},
-        {"HEAD counts the tags", head, .stored = PROPERTY_TAGS ": a=1\n", "x-amz-tagging-count=1 "},
-        {"HEAD hides the tags", head, .stored = PROPERTY_TAGS ": a=1\n",
+        {.name = "HEAD counts the tags",
+         .handler = head_object,
+         .stored = PROPERTY_TAGS ": a=1\n",
+         .trace = "x-amz-tagging-count=1 "},
+        {.name = "HEAD hides the tags",
+         .handler = head_object,
+         .stored = PROPERTY_TAGS ": a=1\n",
          .denied = ACTION_GetObjectVersionTagging},
     };
 
-    for (row = rows; row < rows + sizeof rows / sizeof *rows; row++)
-        run_request();
+    FOR_EACH (next, rows)
+        run_and_check(next);
 }
 END_TEST
 
 /* Adds the headers that announce the expiry of an object of five bytes, and the abort of an upload.
  * Both date from 2 January 1970. The row's body is a lifecycle rule, whose days end at the
  * following midnight. An upload is abandoned after 7 days in any case. */
-static void expiry(struct s3 *s3)
+static void announce_expiry(struct s3 *s3)
 {
     const struct stored object = {.meta = {.stored_size = 5, .time_ms = DAY_MS, .headers = ""},
                                   .in_history = row->is_noncurrent};
@@ -406,41 +626,69 @@ static void expiry(struct s3 *s3)
              row->body);
     ck_assert(lifecycle_kind.parse("b", text.data, text.len, &settings.parsed[SETTING_LIFECYCLE],
                                    &error));
-    ck_assert(names_new_id(DAY_MS, id) && names_upload(&marker, &s3->key, id));
+    ck_assert(names_new_id(DAY_MS, id));
+    ck_assert(names_upload(&marker, &s3->key, id));
+
     s3_expiration_header(s3, &object, "");
     s3_abort_headers(s3, &marker);
+
     lifecycle_kind.free(settings.parsed[SETTING_LIFECYCLE]);
 }
 
-#define EXPIRE(filter) "<Filter>" filter "</Filter><Expiration><Days>9</Days></Expiration>"
-#define EXPIRES        "x-amz-expiration=expiry-date=\"Mon, 12 Jan 1970 00:00:00 GMT\", rule-id=\"a%20b\" "
-#define ABORT(days)                                                                                \
+/* These are lifecycle rules, and the traces of the headers that they cause. */
+#define EXPIRE_AFTER_9_DAYS(filter)                                                                \
+    "<Filter>" filter "</Filter><Expiration><Days>9</Days></Expiration>"
+#define EXPIRES_ON_12_JANUARY                                                                      \
+    "x-amz-expiration=expiry-date=\"Mon, 12 Jan 1970 00:00:00 GMT\", rule-id=\"a%20b\" "
+#define ABORT_AFTER_DAYS(days)                                                                     \
     "<Filter/><AbortIncompleteMultipartUpload><DaysAfterInitiation>" days                          \
     "</DaysAfterInitiation></AbortIncompleteMultipartUpload>"
-#define ABORTS(day) "x-amz-abort-date=" day " Jan 1970 00:00:00 GMT x-amz-abort-rule-id=a b "
+#define ABORTS_ON(day) "x-amz-abort-date=" day " Jan 1970 00:00:00 GMT x-amz-abort-rule-id=a b "
 
 START_TEST(an_expiry_is_announced)
 {
     static const struct row rows[] = {
-        {"by prefix", expiry, EXPIRE("<Prefix>k</Prefix>"), .trace = EXPIRES},
-        {"by size", expiry, EXPIRE("<ObjectSizeGreaterThan>4</ObjectSizeGreaterThan>"),
-         .trace = EXPIRES},
-        {"without the tag", expiry, EXPIRE("<Tag><Key>a</Key><Value>1</Value></Tag>"), .trace = ""},
-        {"a noncurrent version", expiry, EXPIRE(""), .is_noncurrent = true},
-        {"an upload", expiry, ABORT("2"), .trace = ABORTS("Mon, 05")},
-        {"an upload that is abandoned sooner", expiry, ABORT("30"), .trace = ABORTS("Fri, 09")},
+        {.name = "by prefix",
+         .handler = announce_expiry,
+         .body = EXPIRE_AFTER_9_DAYS("<Prefix>k</Prefix>"),
+         .trace = EXPIRES_ON_12_JANUARY},
+        {.name = "by size",
+         .handler = announce_expiry,
+         .body = EXPIRE_AFTER_9_DAYS("<ObjectSizeGreaterThan>4</ObjectSizeGreaterThan>"),
+         .trace = EXPIRES_ON_12_JANUARY},
+        {.name = "without the tag",
+         .handler = announce_expiry,
+         .body = EXPIRE_AFTER_9_DAYS("<Tag><Key>a</Key><Value>1</Value></Tag>"),
+         .trace = ""},
+        {.name = "a noncurrent version",
+         .handler = announce_expiry,
+         .body = EXPIRE_AFTER_9_DAYS(""),
+         .is_noncurrent = true},
+        {.name = "an upload",
+         .handler = announce_expiry,
+         .body = ABORT_AFTER_DAYS("2"),
+         .trace = ABORTS_ON("Mon, 05")},
+        {.name = "an upload that is abandoned sooner",
+         .handler = announce_expiry,
+         .body = ABORT_AFTER_DAYS("30"),
+         .trace = ABORTS_ON("Fri, 09")},
     };
-    for (row = rows; row < rows + sizeof rows / sizeof *rows; row++)
-        run_request();
+
+    FOR_EACH (next, rows)
+        run_and_check(next);
 }
 END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{new_objects_and_buckets_get_the_requested_lock, 1},
-                                   {a_change_of_a_lock_is_checked_and_submitted, 1},
-                                   {a_lock_is_reported_to_those_who_may_read_it, 1},
-                                   {an_expiry_is_announced, 1},
-                                   {NULL, 0}};
+    const struct played tests[] = {
+        {a_new_object_gets_the_requested_lock_if_it_is_valid, 1},
+        {a_new_bucket_gets_object_lock_on_request, 1},
+        {a_change_of_a_lock_is_submitted_only_if_it_is_valid, 1},
+        {a_change_of_a_lock_depends_on_permissions_and_on_the_store, 1},
+        {a_request_for_a_retention_or_a_hold_returns_the_stored_value, 1},
+        {a_head_reports_only_the_properties_that_its_sender_may_read, 1},
+        {an_expiry_is_announced, 1},
+        {NULL, 0}};
     return play_all("master_lock_requests", tests, be_quiet, NULL);
 }

@@ -1,15 +1,16 @@
 /*
- * The repair of coded records, and the removal rule for their files.
+ * Tests the repair of erasure-coded objects, and the rule for removing their files.
  *
- * The object has 100 bytes and the code 2+1, so any two (K) of its three fragments suffice. F(3, 4)
- * is fragment 3 on the volume v4. A form is either the object's replicas or its fragments. A
- * fragment is sealed once it has the manifest, which lists the MD5s of the object and of all
- * fragments. By the removal rule, a garbage file of the current version is deleted only if the
- * recorded files can do without it. Otherwise it stays, or is taken back into the record.
+ * The object has 100 bytes and the code 2+1, so any two of its three fragments suffice. A form is
+ * either the object's replicas or its fragments. A fragment is sealed once it has the manifest,
+ * which lists the MD5s of the object and of all fragments. By the removal rule, a garbage file of
+ * the current version is deleted only if the recorded files can do without it. Otherwise it stays,
+ * or is taken back into the record.
  *
- * load() sets the record and its work entry, "W1;...". There, "suspect" means that the files must
- * be checked, "few N" that N more losses would make the object unreadable, and "corrupt 1" that the
- * first file is corrupt. A disk that the leader has not claimed has the state VOLUME_READ_ONLY.
+ * load_record() sets the record and its work entry, "W1;...". There, "suspect" means that the files
+ * must be checked, "few N" that N more losses would make the object unreadable, and "corrupt 1"
+ * that the first file is corrupt. A disk that the leader has not claimed has the state
+ * VOLUME_READ_ONLY.
  */
 #include "master/replicas/fragment_calls.h"
 #include "master/replicas/place_fragments.h"
@@ -21,16 +22,24 @@
 #include "tests/flow/fakes/fake_volumes.h"
 #include "tests/unit/rows.h"
 
+/* MD5(0) is that of the object, and MD5(1) to MD5(3) are those of its fragments. A record is
+ * "FORMAT STATE GENERATION NAMING MD5 FILES MANIFEST", and its generation is always 7. */
 #define MD5(digit)   "0000000000000000000000000000000" #digit
 #define MANIFEST     "2+1:100:" MD5(0) ":" MD5(1) ":" MD5(2) ":" MD5(3)
 #define CODED(files) "L2 live 7 larder " MD5(0) " " files " " MANIFEST
-#define F(number, v) #number "of2+1@v" #v ":1"
-#define TWO          F(1, 1) "," F(2, 2)
-#define ALL          TWO "," F(3, 3)
-#define REPLICAS     "replica@v1:1,replica@v2:1"
+
+/* FRAGMENT(3, 4) is fragment 3 on the volume v4. */
+#define FRAGMENT(number, v) #number "of2+1@v" #v ":1"
+#define FIRST_TWO           FRAGMENT(1, 1) "," FRAGMENT(2, 2)
+#define ALL_THREE           FIRST_TWO "," FRAGMENT(3, 3)
+#define REPLICAS            "replica@v1:1,replica@v2:1"
+
+enum { V1, V2, V3 }; /* The positions of the volumes in fake_volumes. */
+enum { OBJECT_SIZE = 100, FRAGMENT_SIZE = OBJECT_SIZE / 2, WRITTEN_MS = 5000 };
+enum { NO_WRITE_FAILS = 0, FIRST_WRITE_FAILS = 1, ALL_WRITES_FAIL = 9 };
 
 static struct record rec;
-static struct fragment_call_spec restore; /* `done` is set while a call is in progress. */
+static struct fragment_call_spec pending_write; /* `done` is set while a call is in progress. */
 static unsigned ends;
 
 static void setup(void)
@@ -46,7 +55,8 @@ static void setup(void)
 
 static void teardown(void)
 {
-    ck_assert(!questions.pending && !restore.done);
+    ck_assert(!questions.pending);
+    ck_assert(!pending_write.done);
     ck_assert_uint_eq(record_violations(&rec, &fake_key), 0);
     record_free(&rec);
 }
@@ -61,52 +71,113 @@ enum status fragment_call_start(const struct fragment_call_spec *spec,
     if (memory_is_short())
         return ST_NO_MEMORY;
     note("%s:%s", spec->source_count == 1 ? "copy" : "compute", file);
-    restore = *spec;
+    pending_write = *spec;
     return ST_OK;
 }
 
-/* Responds with one character for each HEAD: the number of a sealed fragment, 'r' for a replica,
- * 'x' for 404, or '-' for nothing. The other letters are fragment 3 with a flaw:
- *
- *   u  It has no seal.                     o  It belongs to another object.
- *   a  It has lost its attributes.         s  It is short.
- *   m  Its manifest has another MD5 for fragment 1.
- *   c  Its manifest has another code.      t  It was written a second later.
- */
-static void respond(const char *files)
+/* What a HEAD finds. */
+enum found {
+    END_OF_LIST,
+    FRAGMENT_1, /* These three are intact and sealed. */
+    FRAGMENT_2,
+    FRAGMENT_3,
+    REPLICA,
+    MISSING, /* The volume responds with 404. */
+    TIMEOUT,
+
+    /* The rest are fragment 3 with a flaw. */
+    UNSEALED,
+    NO_ATTRIBUTES, /* The volume reports the file as unverified. */
+    TOO_SHORT,
+    OF_OTHER_OBJECT,
+    OTHER_MANIFEST, /* Its manifest has another MD5 for fragment 1. */
+    OTHER_CODE,     /* Its manifest has the code 2+2. */
+    WRITTEN_LATER,  /* It was written a second after the other files. */
+};
+
+enum { HEADS_MAX = 8 };
+
+static struct fanout_response response_for(enum found found)
 {
-    struct fanout_response responses[8];
-    ck_assert(questions.pending);
-    ck_assert_uint_eq(questions.items, strlen(files));
-    for (size_t i = 0; files[i]; i++) {
-        struct fanout_response *response = &responses[i];
-        *response = (struct fanout_response){.st = files[i] == '-' ? ST_PEER_TIMEOUT : ST_OK,
-                                             .http = files[i] == 'x' ? 404 : 200,
-                                             .length = files[i] == 's' ? 49 : 50,
-                                             .time_ms = files[i] == 't' ? 6000 : 5000,
-                                             .is_unverified = files[i] == 'a',
-                                             .md5 = MD5(3),
-                                             .is_sealed_fragment = strchr("123oasmct", files[i])};
-        ck_assert(manifest_parse(MANIFEST, strlen(MANIFEST), &response->manifest));
-        if (strchr("12r", files[i]))
-            response->md5[MD5_HEX - 1] = (char)(files[i] == 'r' ? '0' : files[i]);
-        if (files[i] == 'r')
-            response->length = 100;
-        if (files[i] == 'm')
-            response->manifest.fragments[0][0] = 'f';
-        if (files[i] == 'c')
-            response->manifest.code.parity++;
-        if (files[i] == 'o')
-            response->md5[0] = response->manifest.fragments[2][0] = response->manifest.md5[0] = 'f';
+    struct fanout_response response = {.st = ST_OK,
+                                       .http = 200,
+                                       .length = FRAGMENT_SIZE,
+                                       .time_ms = WRITTEN_MS,
+                                       .md5 = MD5(3),
+                                       .is_sealed_fragment = true};
+    ck_assert(manifest_parse(MANIFEST, strlen(MANIFEST), &response.manifest));
+
+    switch (found) {
+    case END_OF_LIST:
+    case FRAGMENT_3:
+        break;
+    case FRAGMENT_1:
+        memcpy(response.md5, MD5(1), MD5_HEX);
+        break;
+    case FRAGMENT_2:
+        memcpy(response.md5, MD5(2), MD5_HEX);
+        break;
+    case REPLICA:
+        memcpy(response.md5, MD5(0), MD5_HEX);
+        response.length = OBJECT_SIZE;
+        response.is_sealed_fragment = false;
+        break;
+    case MISSING:
+        response.http = 404;
+        response.is_sealed_fragment = false;
+        break;
+    case TIMEOUT:
+        response.st = ST_PEER_TIMEOUT;
+        response.is_sealed_fragment = false;
+        break;
+    case UNSEALED:
+        response.is_sealed_fragment = false;
+        break;
+    case NO_ATTRIBUTES:
+        response.is_unverified = true;
+        break;
+    case TOO_SHORT:
+        response.length = FRAGMENT_SIZE - 1;
+        break;
+    case OF_OTHER_OBJECT:
+        response.md5[0] = 'f';
+        response.manifest.fragments[2][0] = 'f';
+        response.manifest.md5[0] = 'f';
+        break;
+    case OTHER_MANIFEST:
+        response.manifest.fragments[0][0] = 'f';
+        break;
+    case OTHER_CODE:
+        response.manifest.code.parity++;
+        break;
+    case WRITTEN_LATER:
+        response.time_ms = WRITTEN_MS + 1000;
+        break;
     }
-    questions.pending = false;
-    questions.answered(questions.arg, responses, questions.items);
+    return response;
 }
 
-static void load(const char *value, const char *work)
+/* Responds to the HEADs in progress. `files` has one element for each, followed by END_OF_LIST. */
+static void respond(const enum found *files)
 {
+    struct fanout_response responses[HEADS_MAX];
+    size_t count = 0;
+    for (; files[count] != END_OF_LIST; count++)
+        responses[count] = response_for(files[count]);
+
+    ck_assert(questions.pending);
+    ck_assert_uint_eq(questions.items, count);
+    questions.pending = false;
+    questions.answered(questions.arg, responses, count);
+}
+
+#define FOUND(...) ((const enum found[]){__VA_ARGS__, END_OF_LIST})
+
+static void load_record(const char *value, const char *work)
+{
+    const bool with_work = true;
     index_holds(value, work);
-    ck_assert_int_eq(read_index(&rec, true), ST_OK);
+    ck_assert_int_eq(read_index(&rec, with_work), ST_OK);
 }
 
 static void expect_record(const char *expected)
@@ -131,124 +202,259 @@ static void use_replicas(void *arg UNUSED)
     ends++;
 }
 
-/* The first `failures` fragments that are written turn out wrong. */
-static void repair(const char *responses, unsigned failures)
+/* Runs a complete repair, whose HEADs find `responses`. The first `failures` fragments that are
+ * written turn out wrong. The trace then has the writes and the result. */
+static void repair(const enum found *responses, unsigned failures)
 {
-    if (place_fragments_start(&fake_worker, "test", &fake_key, &rec, placed, use_replicas, NULL))
+    enum status st =
+        place_fragments_start(&fake_worker, "test", &fake_key, &rec, placed, use_replicas, NULL);
+    if (st != ST_OK) {
+        ck_assert(memory.failed);
         return;
+    }
+
     trace[0] = 0;
     respond(responses);
     if (fake_index.pending) {
         trace[0] = 0;
         index_commits();
     }
-    for (unsigned calls = 0; restore.done; calls++) {
-        const struct fragment_call_spec call = restore;
+    for (unsigned calls = 0; pending_write.done; calls++) {
+        const struct fragment_call_spec call = pending_write;
         const struct fragment_result wrong = {.outcome = FRAGMENT_WRONG, .st = ST_DIGEST},
                                      right = {.outcome = FRAGMENT_DONE};
-        restore.done = NULL;
+        pending_write.done = NULL;
         call.done(call.arg, calls < failures ? &wrong : &right);
     }
     ck_assert_uint_eq(ends, 1);
 }
 
-static const struct {
-    const char *before;    /* The record. */
-    const char *responses; /* See respond(). */
-    const char *steps;     /* The expected writes, and the result. */
-    const char *after;
-    enum volume_state third; /* The state of the third volume. */
-    unsigned failures;       /* See repair(). */
-    bool flagged;            /* The record still needs a repair afterwards. */
+static const struct repair_case {
+    const char *name;
+    const char *before;          /* The record. */
+    enum found found[HEADS_MAX]; /* What the HEADs find on the volumes that are not down. */
+    enum volume_state v3_state;
+    unsigned failing_writes;
+    /* The expected writes, followed by the result: "done", "failed", or "replicas" if the repair
+     * leaves the object to the repair of replicas. */
+    const char *steps;
+    const char *after; /* The expected record. */
+    bool still_needs_repair;
 } repairs[] = {
     /* Nothing is written if all fragments are intact, or if a volume is only down. */
-    {CODED(ALL), "123", "done ", CODED(ALL), VOLUME_UP, 0, false},
-    {CODED(ALL), "12", "done ", CODED(ALL), VOLUME_DOWN, 0, true},
+    {.name = "all fragments are intact",
+     .before = CODED(ALL_THREE),
+     .found = {FRAGMENT_1, FRAGMENT_2, FRAGMENT_3},
+     .steps = "done ",
+     .after = CODED(ALL_THREE),
+     .v3_state = VOLUME_UP},
+    {.name = "a volume is down",
+     .before = CODED(ALL_THREE),
+     .found = {FRAGMENT_1, FRAGMENT_2},
+     .steps = "done ",
+     .after = CODED(ALL_THREE),
+     .v3_state = VOLUME_DOWN,
+     .still_needs_repair = true},
     /* A wrong or missing fragment is computed again, on another volume if its own is full. */
-    {CODED(ALL), "12o", "compute:" F(3, 3) " done ", CODED(ALL), VOLUME_UP, 0, false},
-    {CODED(ALL), "12x", "compute:" F(3, 3) " failed ", CODED(ALL), VOLUME_UP, 1, true},
-    {CODED(ALL), "12x", "compute:" F(3, 4) " done ", CODED(TWO "," F(3, 4)), VOLUME_FULL, 0, false},
+    {.name = "a fragment belongs to another object",
+     .before = CODED(ALL_THREE),
+     .found = {FRAGMENT_1, FRAGMENT_2, OF_OTHER_OBJECT},
+     .steps = "compute:" FRAGMENT(3, 3) " done ",
+     .after = CODED(ALL_THREE),
+     .v3_state = VOLUME_UP},
+    {.name = "a missing fragment cannot be written",
+     .before = CODED(ALL_THREE),
+     .found = {FRAGMENT_1, FRAGMENT_2, MISSING},
+     .steps = "compute:" FRAGMENT(3, 3) " failed ",
+     .after = CODED(ALL_THREE),
+     .v3_state = VOLUME_UP,
+     .failing_writes = FIRST_WRITE_FAILS,
+     .still_needs_repair = true},
+    {.name = "the volume of a missing fragment is full",
+     .before = CODED(ALL_THREE),
+     .found = {FRAGMENT_1, FRAGMENT_2, MISSING},
+     .steps = "compute:" FRAGMENT(3, 4) " done ",
+     .after = CODED(FIRST_TWO "," FRAGMENT(3, 4)),
+     .v3_state = VOLUME_FULL},
     /* One fragment is too few to compute the others. */
-    {CODED(ALL), "1xx", "failed ", CODED(ALL), VOLUME_UP, 0, true},
+    {.name = "only one fragment is left",
+     .before = CODED(ALL_THREE),
+     .found = {FRAGMENT_1, MISSING, MISSING},
+     .steps = "failed ",
+     .after = CODED(ALL_THREE),
+     .v3_state = VOLUME_UP,
+     .still_needs_repair = true},
     /* Unsealed fragments are a last resort. */
-    {CODED(ALL), "1xu", "compute:" F(2, 2) " compute:" F(3, 3) " done ", CODED(ALL), VOLUME_UP, 0,
-     false},
+    {.name = "one sealed and one unsealed fragment are left",
+     .before = CODED(ALL_THREE),
+     .found = {FRAGMENT_1, MISSING, UNSEALED},
+     .steps = "compute:" FRAGMENT(2, 2) " compute:" FRAGMENT(3, 3) " done ",
+     .after = CODED(ALL_THREE),
+     .v3_state = VOLUME_UP},
     /* A fragment that cannot be copied is computed. */
-    {CODED(TWO "," F(3, 4)), "123", "copy:" F(3, 3) " compute:" F(3, 3) " done ", CODED(ALL),
-     VOLUME_UP, 1, false},
+    {.name = "a misplaced fragment cannot be copied",
+     .before = CODED(FIRST_TWO "," FRAGMENT(3, 4)),
+     .found = {FRAGMENT_1, FRAGMENT_2, FRAGMENT_3},
+     .steps = "copy:" FRAGMENT(3, 3) " compute:" FRAGMENT(3, 3) " done ",
+     .after = CODED(ALL_THREE),
+     .v3_state = VOLUME_UP,
+     .failing_writes = FIRST_WRITE_FAILS},
     /* Nothing is dropped because of a file that is unconfirmed, or on an unclaimed disk. */
-    {CODED(TWO "," F(3, 4)), "-23", "copy:" F(3, 3) " done ", CODED(TWO "," F(3, 4) "," F(3, 3)),
-     VOLUME_UP, 0, true},
-    {CODED(ALL "," F(3, 4)), "1233", "done ", CODED(ALL "," F(3, 4)), VOLUME_READ_ONLY, 0, true},
+    {.name = "a fragment is unconfirmed",
+     .before = CODED(FIRST_TWO "," FRAGMENT(3, 4)),
+     .found = {TIMEOUT, FRAGMENT_2, FRAGMENT_3},
+     .steps = "copy:" FRAGMENT(3, 3) " done ",
+     .after = CODED(FIRST_TWO "," FRAGMENT(3, 4) "," FRAGMENT(3, 3)),
+     .v3_state = VOLUME_UP,
+     .still_needs_repair = true},
+    {.name = "a fragment is on an unclaimed disk",
+     .before = CODED(ALL_THREE "," FRAGMENT(3, 4)),
+     .found = {FRAGMENT_1, FRAGMENT_2, FRAGMENT_3, FRAGMENT_3},
+     .steps = "done ",
+     .after = CODED(ALL_THREE "," FRAGMENT(3, 4)),
+     .v3_state = VOLUME_READ_ONLY,
+     .still_needs_repair = true},
     /* A file that is absent is dropped if it is a duplicate, or belongs to another form. */
-    {CODED(ALL "," F(3, 4)), "-23x", "done ", CODED(ALL), VOLUME_UP, 0, true},
-    {CODED(REPLICAS "," ALL), "xx12-", "done ", CODED(ALL), VOLUME_UP, 0, true},
+    {.name = "a duplicate is missing",
+     .before = CODED(ALL_THREE "," FRAGMENT(3, 4)),
+     .found = {TIMEOUT, FRAGMENT_2, FRAGMENT_3, MISSING},
+     .steps = "done ",
+     .after = CODED(ALL_THREE),
+     .v3_state = VOLUME_UP,
+     .still_needs_repair = true},
+    {.name = "the replicas are missing",
+     .before = CODED(REPLICAS "," ALL_THREE),
+     .found = {MISSING, MISSING, FRAGMENT_1, FRAGMENT_2, TIMEOUT},
+     .steps = "done ",
+     .after = CODED(ALL_THREE),
+     .v3_state = VOLUME_UP,
+     .still_needs_repair = true},
     /* Nothing is dropped while the object is unreadable. */
-    {CODED(REPLICAS "," ALL), "xx1xu",
-     "compute:" F(2, 2) " compute:" F(2, 2) " copy:" F(3, 3) " compute:" F(3, 3) " failed ",
-     CODED(REPLICAS "," ALL), VOLUME_UP, 9, true},
+    {.name = "the object is unreadable",
+     .before = CODED(REPLICAS "," ALL_THREE),
+     .found = {MISSING, MISSING, FRAGMENT_1, MISSING, UNSEALED},
+     .steps = "compute:" FRAGMENT(2, 2) " compute:" FRAGMENT(2, 2) " copy:" FRAGMENT(
+         3, 3) " compute:" FRAGMENT(3, 3) " failed ",
+     .after = CODED(REPLICAS "," ALL_THREE),
+     .v3_state = VOLUME_UP,
+     .failing_writes = ALL_WRITES_FAIL,
+     .still_needs_repair = true},
     /* A full disk that has only a duplicate does not hold up the repair. */
-    {CODED(TWO "," F(2, 3)), "122", "compute:" F(3, 4) " done ", CODED(TWO "," F(3, 4)),
-     VOLUME_FULL, 0, false},
+    {.name = "a full disk has only a duplicate",
+     .before = CODED(FIRST_TWO "," FRAGMENT(2, 3)),
+     .found = {FRAGMENT_1, FRAGMENT_2, FRAGMENT_2},
+     .steps = "compute:" FRAGMENT(3, 4) " done ",
+     .after = CODED(FIRST_TWO "," FRAGMENT(3, 4)),
+     .v3_state = VOLUME_FULL},
     /* The better form wins, and --erasure breaks a tie. A restart changes nothing. */
-    {CODED(REPLICAS "," ALL), "rr123", "done ", CODED(ALL), VOLUME_UP, 0, false},
-    {CODED(REPLICAS "," ALL), "rr12", "done ", CODED(REPLICAS "," ALL), VOLUME_DOWN, 0, true},
-    {CODED(REPLICAS "," ALL), "rr12x", "replicas ", CODED(REPLICAS "," ALL), VOLUME_UP, 0, true},
+    {.name = "both forms are complete",
+     .before = CODED(REPLICAS "," ALL_THREE),
+     .found = {REPLICA, REPLICA, FRAGMENT_1, FRAGMENT_2, FRAGMENT_3},
+     .steps = "done ",
+     .after = CODED(ALL_THREE),
+     .v3_state = VOLUME_UP},
+    {.name = "both forms exist, and a volume is down",
+     .before = CODED(REPLICAS "," ALL_THREE),
+     .found = {REPLICA, REPLICA, FRAGMENT_1, FRAGMENT_2},
+     .steps = "done ",
+     .after = CODED(REPLICAS "," ALL_THREE),
+     .v3_state = VOLUME_DOWN,
+     .still_needs_repair = true},
+    {.name = "only the replicas are complete",
+     .before = CODED(REPLICAS "," ALL_THREE),
+     .found = {REPLICA, REPLICA, FRAGMENT_1, FRAGMENT_2, MISSING},
+     .steps = "replicas ",
+     .after = CODED(REPLICAS "," ALL_THREE),
+     .v3_state = VOLUME_UP,
+     .still_needs_repair = true},
     /* The fragments supply what the record lacks. */
-    {"L2 live 7 larder " MD5(0) " " ALL, "123", "done ", CODED(ALL), VOLUME_UP, 0, false},
-    {"L2 live 7 larder - " ALL, "123", "done ", CODED(ALL), VOLUME_UP, 0, false},
-    {"L2 live 7 larder - " ALL, "1xo", "failed ", "L2 live 7 larder - " ALL, VOLUME_UP, 0, true}};
+    {.name = "the record lacks the manifest",
+     .before = "L2 live 7 larder " MD5(0) " " ALL_THREE,
+     .found = {FRAGMENT_1, FRAGMENT_2, FRAGMENT_3},
+     .steps = "done ",
+     .after = CODED(ALL_THREE),
+     .v3_state = VOLUME_UP},
+    {.name = "the record lacks the manifest and the MD5",
+     .before = "L2 live 7 larder - " ALL_THREE,
+     .found = {FRAGMENT_1, FRAGMENT_2, FRAGMENT_3},
+     .steps = "done ",
+     .after = CODED(ALL_THREE),
+     .v3_state = VOLUME_UP},
+    {.name = "the fragments disagree about the MD5",
+     .before = "L2 live 7 larder - " ALL_THREE,
+     .found = {FRAGMENT_1, MISSING, OF_OTHER_OBJECT},
+     .steps = "failed ",
+     .after = "L2 live 7 larder - " ALL_THREE,
+     .v3_state = VOLUME_UP,
+     .still_needs_repair = true},
+};
 
 START_TEST(a_repair_completes_the_best_form)
 {
+    const struct repair_case *row = &repairs[_i];
     fake_config.converts = true;
-    fake_config.erasure = (struct code){2, 1};
-    fake_volumes[2].state = repairs[_i].third;
-    load(repairs[_i].before, "W1;suspect;");
-    repair(repairs[_i].responses, repairs[_i].failures);
-    ck_trace(repairs[_i].steps);
-    expect_record(repairs[_i].after);
-    ck_assert((rec.suspect || rec.under_replicated) == repairs[_i].flagged);
+    fake_config.erasure = (struct code){.data = 2, .parity = 1};
+    fake_volumes[V3].state = row->v3_state;
+    load_record(row->before, "W1;suspect;");
+
+    repair(row->found, row->failing_writes);
+
+    ck_assert_msg(strcmp(trace, row->steps) == 0, "%s: %s", row->name, trace);
+    expect_record(row->after);
+    bool needs_repair = rec.suspect || rec.under_replicated;
+    ck_row(needs_repair == row->still_needs_repair);
 }
 END_TEST
 
 START_TEST(the_only_free_volume_gets_the_missing_fragment)
 {
     volumes_are(3);
-    fake_volumes[0] = (struct fake_volume){.state = VOLUME_DRAINING, .discounted = true};
-    load(CODED(TWO), "W1;few 1;");
+    fake_volumes[V1] = (struct fake_volume){.state = VOLUME_DRAINING, .discounted = true};
+    load_record(CODED(FIRST_TWO), "W1;few 1;");
 
     /* volumes_are() has reset the features, so v3 cannot store fragments at first. */
     ck_assert(!place_fragments_would_help(&fake_worker, &fake_key, &rec));
-    fake_volumes[2].features = FEATURE_FRAGMENTS;
+    fake_volumes[V3].features = FEATURE_FRAGMENTS;
     ck_assert(place_fragments_would_help(&fake_worker, &fake_key, &rec));
-    repair("12", 0);
-    expect_record(CODED(ALL));
-    ck_assert(rec.under_replicated);
+
+    repair(FOUND(FRAGMENT_1, FRAGMENT_2), NO_WRITE_FAILS);
+
+    expect_record(CODED(ALL_THREE));
+    ck_assert(rec.under_replicated); /* The fragment on the draining v1 does not count. */
 }
 END_TEST
 
 START_TEST(a_missing_fragment_makes_the_repair_urgent)
 {
-    load(CODED(ALL), "W1;few 2;");
-    repair("12x", 1);
+    load_record(CODED(ALL_THREE), "W1;few 2;");
+
+    repair(FOUND(FRAGMENT_1, FRAGMENT_2, MISSING), FIRST_WRITE_FAILS);
+
     ck_assert_ptr_nonnull(strstr(fake_index.work, "few 1;"));
 }
 END_TEST
 
 START_TEST(a_corrupt_fragment_does_not_replace_its_duplicate)
 {
-    load(CODED(F(3, 3) "," TWO "," F(3, 4)), "W1;suspect;corrupt 1;");
-    repair("3123", 9);
-    ck_assert(record_has_file(&rec, (struct object_file){"v4:1", {.code = {2, 1}, .number = 3}}));
-    ck_assert_uint_eq(rec.bad.corrupt, 1 << 2); /* The record is sorted by number now. */
+    load_record(CODED(FRAGMENT(3, 3) "," FIRST_TWO "," FRAGMENT(3, 4)), "W1;suspect;corrupt 1;");
+
+    repair(FOUND(FRAGMENT_3, FRAGMENT_1, FRAGMENT_2, FRAGMENT_3), ALL_WRITES_FAIL);
+
+    const struct label fragment_3 = {.code = {.data = 2, .parity = 1}, .number = 3};
+    ck_assert(record_has_file(&rec, (struct object_file){"v4:1", fragment_3}));
+    /* The files are sorted by number now, so the third bit of the mask stands for the file on v3.
+     */
+    ck_assert_uint_eq(rec.bad.corrupt, 1 << 2);
 }
 END_TEST
 
+/* Fragment 3 belongs on v3, so the repair moves it there. Readers may still use the old file. */
 START_TEST(a_moved_fragment_stays_for_the_grace_period)
 {
-    load(CODED(TWO "," F(3, 4)), "");
-    repair("123", 0);
+    load_record(CODED(FIRST_TWO "," FRAGMENT(3, 4)), "");
+
+    repair(FOUND(FRAGMENT_1, FRAGMENT_2, FRAGMENT_3), NO_WRITE_FAILS);
+
     ck_assert_uint_eq(rec.garbage.count, 1);
     ck_assert_str_eq(rec.garbage.list->location, "v4:1");
     ck_assert_uint_eq(rec.garbage.list->due, WALL_MS + fake_config.grace_ms);
@@ -259,17 +465,21 @@ END_TEST
 static void play_without_memory(unsigned k)
 {
     setup();
-    load(CODED(TWO "," F(3, 4)), "");
+    load_record(CODED(FIRST_TWO "," FRAGMENT(3, 4)), "");
+
     memory_arm(k);
-    repair("123", 0);
-    memory.left = 0;
+    repair(FOUND(FRAGMENT_1, FRAGMENT_2, FRAGMENT_3), NO_WRITE_FAILS);
+    memory.left = 0; /* Allocations succeed again. */
+
+    /* It still takes two losses to make the object unreadable. If the new file was written, the
+     * record or the garbage lists it, as well as the three old files. */
     ck_assert_uint_eq(form_strength(rec.labels, rec.location_count, ALL_FILES), 2);
-    if (strstr(trace, F(3, 3)))
+    if (strstr(trace, FRAGMENT(3, 3)))
         ck_assert_uint_eq(rec.location_count + rec.garbage.count, 4);
     teardown();
 }
 
-START_TEST(memory_may_run_out_anywhere)
+START_TEST(a_failed_allocation_neither_weakens_the_object_nor_forgets_a_file)
 {
     memory_sweep(play_without_memory);
 }
@@ -277,90 +487,225 @@ END_TEST
 
 /* --- Removal --- */
 
-/* A_REPLICA and A_FRAGMENT are work entries with one garbage file of the current version, on v4. */
-#define REPLICATED "L1 live 7 larder " MD5(0) " v1:1,v2:1"
-#define A_REPLICA  "W1;garbage 7 larder v4:1;"
-#define A_FRAGMENT "W2;garbage 7 larder " F(3, 4) ";"
+/* GARBAGE_REPLICA and GARBAGE_FRAGMENT are work entries with one garbage file of the current
+ * version, on v4. */
+#define REPLICATED       "L1 live 7 larder " MD5(0) " v1:1,v2:1"
+#define GARBAGE_REPLICA  "W1;garbage 7 larder v4:1;"
+#define GARBAGE_FRAGMENT "W2;garbage 7 larder " FRAGMENT(3, 4) ";"
 
 #define NO_MD5 "L1 live 7 larder - v1:1,v2:1"
 
 static const struct removal {
-    const char *name, *record, *work;
-    const char *recorded, *surplus; /* The responses for the record's files, and for the garbage. */
-    const char *after;              /* The record, if the file is taken back. */
-    uint64_t size;                  /* The object's size in the index, unless it is 100. */
-    bool is_unclaimed;              /* That applies to the first disk. */
+    const char *name;
+    const char *record, *work;
+    uint64_t size; /* The object's size in the index, unless it is OBJECT_SIZE. */
+    bool v1_is_unclaimed;
+    enum found recorded[HEADS_MAX]; /* What the HEADs of the record's files find. */
+    enum found surplus; /* What the HEAD of the garbage file finds. If unset, none may be sent. */
+
+    /* The file is expected to stay as garbage, unless one of these is set. */
     bool removed;
+    const char *taken_back_as; /* The record that lists the file again. */
 } removals[] = {
-    {"all fragments", CODED(ALL), A_REPLICA, "123", .removed = true},
-    {"one times out", CODED(ALL), A_REPLICA, "12-", "r", .after = CODED(ALL ",replica@v4:1")},
-    {"one is unsealed", CODED(ALL), A_REPLICA, "12u", "r", .after = CODED(ALL ",replica@v4:1")},
-    {"one is another object's", CODED(ALL), A_REPLICA, "12o", .surplus = "-"},
-    {"one has another number", CODED(ALL), A_REPLICA, "122", .surplus = "-"},
-    {"one is short", CODED(ALL), A_REPLICA, "12s", .surplus = "-"},
-    {"one has another manifest", CODED(ALL), A_REPLICA, "12m", .surplus = "-"},
-    {"the last lacks attributes", CODED(ALL), A_REPLICA, "12a", .removed = false},
-    {"the first lacks attributes", CODED(F(3, 3) "," TWO), A_REPLICA, "a12", .removed = false},
-    {"one is corrupt", CODED(ALL), A_REPLICA "corrupt 1;", "123", .surplus = "-"},
-    {"two share a volume", CODED(TWO "," F(3, 2)), A_REPLICA, "123", .surplus = "-"},
-    {"the record has no manifest", "L2 live 7 larder " MD5(0) " " ALL, A_REPLICA, "123",
-     .surplus = "-"},
-    {"a wrong replica, and K fragments", CODED(ALL), A_REPLICA, "12x", "o", .removed = true},
-    {"a wrong replica, and fewer", CODED(ALL), A_REPLICA, "1xx", .surplus = "o"},
-    {"all replicas", REPLICATED, A_FRAGMENT, "rr", .removed = true},
-    {"one replica", REPLICATED, A_FRAGMENT, "rx", "3", .after = CODED(REPLICAS "," F(3, 4))},
-    {"no replica", REPLICATED, A_FRAGMENT, "xx", "3", .after = CODED(REPLICAS "," F(3, 4))},
-    {"unsealed, and readable", REPLICATED, A_FRAGMENT, "rx", "u", .removed = true},
-    {"unsealed, and unreadable", REPLICATED, A_FRAGMENT, "-x", .surplus = "u"},
-    {"unsealed, and unclaimed", REPLICATED, A_FRAGMENT, "rx", "u", .is_unclaimed = true},
-    {"another object's fragment", REPLICATED, A_FRAGMENT, "xx", .surplus = "o"},
-    {"another code's seal", REPLICATED, A_FRAGMENT, "rx", "c", .removed = true},
-    {"another number's content", REPLICATED, A_FRAGMENT, "xx", .surplus = "2"},
-    {"no MD5, but the size and time", NO_MD5, A_FRAGMENT, "--", "3",
-     .after = "L2 live 7 larder - " REPLICAS "," F(3, 4)},
-    {"no MD5, and another time", NO_MD5, A_FRAGMENT, "--", .surplus = "t"},
-    {"no MD5, another time, and readable", NO_MD5, A_FRAGMENT, "rx", .surplus = "t"},
-    {"no MD5, and another size", NO_MD5, A_FRAGMENT, "xx", "3", .size = 99}};
+    {.name = "all fragments",
+     .record = CODED(ALL_THREE),
+     .work = GARBAGE_REPLICA,
+     .recorded = {FRAGMENT_1, FRAGMENT_2, FRAGMENT_3},
+     .removed = true},
+    {.name = "one times out",
+     .record = CODED(ALL_THREE),
+     .work = GARBAGE_REPLICA,
+     .recorded = {FRAGMENT_1, FRAGMENT_2, TIMEOUT},
+     .surplus = REPLICA,
+     .taken_back_as = CODED(ALL_THREE ",replica@v4:1")},
+    {.name = "one is unsealed",
+     .record = CODED(ALL_THREE),
+     .work = GARBAGE_REPLICA,
+     .recorded = {FRAGMENT_1, FRAGMENT_2, UNSEALED},
+     .surplus = REPLICA,
+     .taken_back_as = CODED(ALL_THREE ",replica@v4:1")},
+    {.name = "one is another object's",
+     .record = CODED(ALL_THREE),
+     .work = GARBAGE_REPLICA,
+     .recorded = {FRAGMENT_1, FRAGMENT_2, OF_OTHER_OBJECT},
+     .surplus = TIMEOUT},
+    {.name = "one has another number",
+     .record = CODED(ALL_THREE),
+     .work = GARBAGE_REPLICA,
+     .recorded = {FRAGMENT_1, FRAGMENT_2, FRAGMENT_2},
+     .surplus = TIMEOUT},
+    {.name = "one is short",
+     .record = CODED(ALL_THREE),
+     .work = GARBAGE_REPLICA,
+     .recorded = {FRAGMENT_1, FRAGMENT_2, TOO_SHORT},
+     .surplus = TIMEOUT},
+    {.name = "one has another manifest",
+     .record = CODED(ALL_THREE),
+     .work = GARBAGE_REPLICA,
+     .recorded = {FRAGMENT_1, FRAGMENT_2, OTHER_MANIFEST},
+     .surplus = TIMEOUT},
+    {.name = "the last lacks attributes",
+     .record = CODED(ALL_THREE),
+     .work = GARBAGE_REPLICA,
+     .recorded = {FRAGMENT_1, FRAGMENT_2, NO_ATTRIBUTES},
+     .removed = false},
+    {.name = "the first lacks attributes",
+     .record = CODED(FRAGMENT(3, 3) "," FIRST_TWO),
+     .work = GARBAGE_REPLICA,
+     .recorded = {NO_ATTRIBUTES, FRAGMENT_1, FRAGMENT_2},
+     .removed = false},
+    {.name = "one is corrupt",
+     .record = CODED(ALL_THREE),
+     .work = GARBAGE_REPLICA "corrupt 1;",
+     .recorded = {FRAGMENT_1, FRAGMENT_2, FRAGMENT_3},
+     .surplus = TIMEOUT},
+    {.name = "two share a volume",
+     .record = CODED(FIRST_TWO "," FRAGMENT(3, 2)),
+     .work = GARBAGE_REPLICA,
+     .recorded = {FRAGMENT_1, FRAGMENT_2, FRAGMENT_3},
+     .surplus = TIMEOUT},
+    {.name = "the record has no manifest",
+     .record = "L2 live 7 larder " MD5(0) " " ALL_THREE,
+     .work = GARBAGE_REPLICA,
+     .recorded = {FRAGMENT_1, FRAGMENT_2, FRAGMENT_3},
+     .surplus = TIMEOUT},
+    {.name = "a wrong replica, and two fragments",
+     .record = CODED(ALL_THREE),
+     .work = GARBAGE_REPLICA,
+     .recorded = {FRAGMENT_1, FRAGMENT_2, MISSING},
+     .surplus = OF_OTHER_OBJECT,
+     .removed = true},
+    {.name = "a wrong replica, and one fragment",
+     .record = CODED(ALL_THREE),
+     .work = GARBAGE_REPLICA,
+     .recorded = {FRAGMENT_1, MISSING, MISSING},
+     .surplus = OF_OTHER_OBJECT},
+    {.name = "all replicas",
+     .record = REPLICATED,
+     .work = GARBAGE_FRAGMENT,
+     .recorded = {REPLICA, REPLICA},
+     .removed = true},
+    {.name = "one replica",
+     .record = REPLICATED,
+     .work = GARBAGE_FRAGMENT,
+     .recorded = {REPLICA, MISSING},
+     .surplus = FRAGMENT_3,
+     .taken_back_as = CODED(REPLICAS "," FRAGMENT(3, 4))},
+    {.name = "no replica",
+     .record = REPLICATED,
+     .work = GARBAGE_FRAGMENT,
+     .recorded = {MISSING, MISSING},
+     .surplus = FRAGMENT_3,
+     .taken_back_as = CODED(REPLICAS "," FRAGMENT(3, 4))},
+    {.name = "unsealed, and readable",
+     .record = REPLICATED,
+     .work = GARBAGE_FRAGMENT,
+     .recorded = {REPLICA, MISSING},
+     .surplus = UNSEALED,
+     .removed = true},
+    {.name = "unsealed, and unreadable",
+     .record = REPLICATED,
+     .work = GARBAGE_FRAGMENT,
+     .recorded = {TIMEOUT, MISSING},
+     .surplus = UNSEALED},
+    {.name = "unsealed, and unclaimed",
+     .record = REPLICATED,
+     .work = GARBAGE_FRAGMENT,
+     .recorded = {REPLICA, MISSING},
+     .surplus = UNSEALED,
+     .v1_is_unclaimed = true},
+    {.name = "another object's fragment",
+     .record = REPLICATED,
+     .work = GARBAGE_FRAGMENT,
+     .recorded = {MISSING, MISSING},
+     .surplus = OF_OTHER_OBJECT},
+    {.name = "another code's seal",
+     .record = REPLICATED,
+     .work = GARBAGE_FRAGMENT,
+     .recorded = {REPLICA, MISSING},
+     .surplus = OTHER_CODE,
+     .removed = true},
+    {.name = "another number's content",
+     .record = REPLICATED,
+     .work = GARBAGE_FRAGMENT,
+     .recorded = {MISSING, MISSING},
+     .surplus = FRAGMENT_2},
+    {.name = "no MD5, but the size and time",
+     .record = NO_MD5,
+     .work = GARBAGE_FRAGMENT,
+     .recorded = {TIMEOUT, TIMEOUT},
+     .surplus = FRAGMENT_3,
+     .taken_back_as = "L2 live 7 larder - " REPLICAS "," FRAGMENT(3, 4)},
+    {.name = "no MD5, and another time",
+     .record = NO_MD5,
+     .work = GARBAGE_FRAGMENT,
+     .recorded = {TIMEOUT, TIMEOUT},
+     .surplus = WRITTEN_LATER},
+    {.name = "no MD5, another time, and readable",
+     .record = NO_MD5,
+     .work = GARBAGE_FRAGMENT,
+     .recorded = {REPLICA, MISSING},
+     .surplus = WRITTEN_LATER},
+    {.name = "no MD5, and another size",
+     .record = NO_MD5,
+     .work = GARBAGE_FRAGMENT,
+     .recorded = {MISSING, MISSING},
+     .surplus = FRAGMENT_3,
+     .size = OBJECT_SIZE - 1},
+};
 
 static void purged(void *arg UNUSED)
 {
     ends++;
 }
 
-static void play_removal(const struct removal *row)
+static void start_background_purge(void)
 {
-    /* The index dates the object in the same second as respond() does, except for 't'. */
-    static struct meta meta = {.time_ms = 5999};
-    meta.stored_size = row->size ? row->size : 100;
-    load(row->record, row->work);
-    fake_index.meta = &meta;
-    fake_volumes[0].state = row->is_unclaimed ? VOLUME_READ_ONLY : VOLUME_UP;
-    struct label label = rec.garbage.list->label;
-    ck_assert_int_eq(purge_start(&fake_worker, "test", &fake_key, &rec, true, purged, NULL), ST_OK);
-    ck_assert(label_equal(questions.label, rec.labels[0]));
-    respond(row->recorded);
-    if (row->surplus) {
-        ck_assert_msg(strstr(trace, "HEAD(v4:1@7)") && label_equal(questions.label, label),
-                      "%s: %s", row->name, trace);
-        respond(row->surplus);
-    }
-    ck_assert_msg(strstr(trace, row->removed ? "DELETE(v4:1@7" : "DELETE()"), "%s: %s", row->name,
-                  trace);
-    ck_assert(!row->removed || label_equal(questions.label, label));
-    volumes_all_answer("204");
-    ck_assert_uint_eq(ends, 1);
-    ck_assert_msg(rec.garbage.count == (!row->removed && !row->after), "%s: the garbage is wrong",
-                  row->name);
-    expect_record(row->after ? row->after : row->record);
-    ck_assert(rec.suspect || !row->after);
+    const bool careful = true;
+    ck_assert_int_eq(purge_start(&fake_worker, "test", &fake_key, &rec, careful, purged, NULL),
+                     ST_OK);
 }
 
-START_TEST(a_file_goes_only_if_a_form_can_do_without_it)
+START_TEST(a_garbage_file_is_removed_only_if_the_record_can_do_without_it)
 {
-    for (size_t i = 0; i < sizeof removals / sizeof *removals; i++) {
-        setup();
-        play_removal(&removals[i]);
-        teardown();
+    const struct removal *row = &removals[_i];
+    /* The index dates the object at the end of the second in which its files were written. */
+    static struct meta meta = {.time_ms = WRITTEN_MS + 999};
+    meta.stored_size = row->size ? row->size : OBJECT_SIZE;
+    load_record(row->record, row->work);
+    fake_index.meta = &meta;
+    if (row->v1_is_unclaimed)
+        fake_volumes[V1].state = VOLUME_READ_ONLY;
+    /* A label says which fragment a file is, or that it is a replica. */
+    struct label garbage_label = rec.garbage.list->label;
+
+    /* The purge checks the recorded files first, and then the garbage file if it has to. */
+    start_background_purge();
+    ck_row(label_equal(questions.label, rec.labels[0]));
+    respond(row->recorded);
+    if (row->surplus) {
+        ck_assert_msg(strstr(trace, "HEAD(v4:1@7)"), "%s: %s", row->name, trace);
+        ck_row(label_equal(questions.label, garbage_label));
+        respond(FOUND(row->surplus));
+    }
+
+    /* Its batch of deletions is empty unless the file is to be removed. */
+    if (row->removed) {
+        ck_assert_msg(strstr(trace, "DELETE(v4:1@7"), "%s: %s", row->name, trace);
+        ck_row(label_equal(questions.label, garbage_label));
+    } else {
+        ck_assert_msg(strstr(trace, "DELETE()"), "%s: %s", row->name, trace);
+    }
+    volumes_all_answer("204");
+    ck_row(ends == 1);
+
+    bool stays_garbage = !row->removed && !row->taken_back_as;
+    ck_row(rec.garbage.count == (stays_garbage ? 1 : 0));
+    if (row->taken_back_as) {
+        expect_record(row->taken_back_as);
+        ck_row(rec.suspect);
+    } else {
+        expect_record(row->record);
     }
 }
 END_TEST
@@ -368,28 +713,32 @@ END_TEST
 /* A deposed leader may have deleted the fragment between the HEAD and the claim. */
 START_TEST(a_disk_counts_only_if_it_was_claimed_before_the_head)
 {
-    load(CODED(ALL), A_REPLICA);
-    fake_volumes[2].state = VOLUME_READ_ONLY;
-    ck_assert_int_eq(purge_start(&fake_worker, "test", &fake_key, &rec, true, purged, NULL), ST_OK);
-    fake_volumes[2].state = VOLUME_UP;
-    respond("123");
+    load_record(CODED(ALL_THREE), GARBAGE_REPLICA);
+    fake_volumes[V3].state = VOLUME_READ_ONLY;
+
+    start_background_purge();
+    fake_volumes[V3].state = VOLUME_UP;
+    respond(FOUND(FRAGMENT_1, FRAGMENT_2, FRAGMENT_3));
+
+    /* The fragments do not suffice, so the purge checks the replica, and takes it back. */
     ck_assert_ptr_null(strstr(trace, "DELETE"));
-    respond("r");
+    respond(FOUND(REPLICA));
     volumes_all_answer("204");
-    expect_record(CODED(ALL ",replica@v4:1"));
+    expect_record(CODED(ALL_THREE ",replica@v4:1"));
 }
 END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{a_repair_completes_the_best_form, ROW_COUNT(repairs)},
-                                   {the_only_free_volume_gets_the_missing_fragment, 1},
-                                   {a_missing_fragment_makes_the_repair_urgent, 1},
-                                   {a_corrupt_fragment_does_not_replace_its_duplicate, 1},
-                                   {a_moved_fragment_stays_for_the_grace_period, 1},
-                                   {memory_may_run_out_anywhere, 1},
-                                   {a_file_goes_only_if_a_form_can_do_without_it, 1},
-                                   {a_disk_counts_only_if_it_was_claimed_before_the_head, 1},
-                                   {NULL, 0}};
+    const struct played tests[] = {
+        {a_repair_completes_the_best_form, ROW_COUNT(repairs)},
+        {the_only_free_volume_gets_the_missing_fragment, 1},
+        {a_missing_fragment_makes_the_repair_urgent, 1},
+        {a_corrupt_fragment_does_not_replace_its_duplicate, 1},
+        {a_moved_fragment_stays_for_the_grace_period, 1},
+        {a_failed_allocation_neither_weakens_the_object_nor_forgets_a_file, 1},
+        {a_garbage_file_is_removed_only_if_the_record_can_do_without_it, ROW_COUNT(removals)},
+        {a_disk_counts_only_if_it_was_claimed_before_the_head, 1},
+        {NULL, 0}};
     return play_all("master_place_fragments", tests, setup, teardown);
 }

@@ -1,17 +1,18 @@
 /*
- * Tests the removal of garbage and tombstones, with volumes that are offline, refuse, or are
- * foreign.
+ * Tests the removal of garbage and tombstones, with volumes that are offline or refuse.
  *
  * A purge deletes the files that a key's work entry lists as "garbage GENERATION NAMING VOLUME".
- * "due TIME" delays the files after it, and the fake clock shows 1700000000. "tombstone N" records
- * that the generations up to N are deleted. While garbage remains, some volumes keep a tombstone
- * file, so that a rebuild of the index does not revive the key. A "holder" has that file, and a
- * "maybe" may have it.
+ * A generation is the number of a version, and a naming is a scheme for file names. "due TIME"
+ * delays the files after it, and the fake clock shows 1700000000. "tombstone N" records that the
+ * generations up to N are deleted. While garbage remains, some volumes keep a tombstone file, so
+ * that a rebuild of the index does not revive the key. A "holder" has that file, and a "maybe" may
+ * have it.
  *
  * A careful purge is the janitor's, and any other is for a client's DELETE. A volume has settled
  * once it has been up for a few seconds. The trace shows each batch of requests as
  * "ask:DELETE(VOLUME@GENERATION[HEADER],...)", even if it is empty. volumes_answer() gives a status
- * for each request, or "-" for a timeout.
+ * for each request, or "-" for a timeout. The volumes "v1:1" to "v6:1" are fake_volumes[V1] to
+ * fake_volumes[V6], and are up and settled at first.
  */
 #include "common/format/objects/record.h"
 #include "master/replicas/purge.h"
@@ -20,6 +21,9 @@
 #include "tests/flow/fakes/fake_loop.h"
 #include "tests/flow/fakes/fake_master.h"
 #include "tests/flow/fakes/fake_volumes.h"
+#include "tests/unit/rows.h"
+
+enum { V1, V2, V3, V4, V5, V6 };
 
 enum purge_kind { FOR_CLIENT, CAREFUL };
 
@@ -60,22 +64,34 @@ static void record_is(const char *work)
     ck_assert_int_eq(record_decode(&rec, NULL, 0, text, strlen(text)), ST_OK);
 }
 
+static enum status try_to_start_purge(enum purge_kind kind)
+{
+    bool careful = kind == CAREFUL;
+    purges_ended = 0;
+    return purge_start(&fake_worker, "test", &fake_key, &rec, careful, count_end, &rec);
+}
+
 static void start_purge(enum purge_kind kind)
 {
-    purges_ended = 0;
-    ck_assert_int_eq(
-        purge_start(&fake_worker, "test", &fake_key, &rec, kind == CAREFUL, count_end, &rec),
-        ST_OK);
+    ck_assert_int_eq(try_to_start_purge(kind), ST_OK);
     ck_assert_uint_eq(purges_ended, 0);
+}
+
+/* A purge starts its batch of deletions even if it has no file to delete. */
+static void complete_empty_batch(void)
+{
+    volumes_answer("");
 }
 
 START_TEST(garbage_that_is_gone_leaves_the_list)
 {
     record_is("W1;garbage 1 larder v1:1;garbage 2 mkv v1:1;garbage 1 larder v2:1;"
               "garbage 1 larder v3:1;garbage 1 larder v4:1;");
+
     start_purge(FOR_CLIENT);
     ck_trace("ask:DELETE(v1:1@1,v1:1@2mkv,v2:1@1,v3:1@1,v4:1@1) ");
     volumes_answer("204 404 500 - 200");
+
     ck_assert_uint_eq(purges_ended, 1);
     ck_assert_uint_eq(rec.garbage.count, 2); /* One volume refused, and one did not respond. */
     ck_assert_str_eq(rec.garbage.list[0].location, "v2:1");
@@ -83,39 +99,56 @@ START_TEST(garbage_that_is_gone_leaves_the_list)
 }
 END_TEST
 
+static const enum purge_kind both_kinds[] = {FOR_CLIENT, CAREFUL};
+
 /* Garbage that is not due yet stays, because readers were redirected to it a moment ago. */
 START_TEST(only_garbage_that_is_due_is_removed)
 {
     record_is("W1;garbage 1 larder v1:1;due 1699999999;garbage 2 larder v1:1;due 1700000000;"
               "garbage 3 larder v1:1;due 1700000001;garbage 4 larder v1:1;");
-    start_purge(_i ? CAREFUL : FOR_CLIENT);
+
+    start_purge(both_kinds[_i]);
     ck_trace("ask:DELETE(v1:1@1,v1:1@2,v1:1@3) ");
     volumes_answer("204 204 204");
+
     ck_assert_uint_eq(rec.garbage.count, 1);
     ck_assert_uint_eq(rec.garbage.list[0].generation, 4);
 }
 END_TEST
 
+enum { MANY_FILES = 70, CAREFUL_FILES_MAX = 64 };
+
+static void record_has_many_garbage_files(void)
+{
+    record_is("W1;garbage 1 larder v1:1;");
+    for (unsigned generation = 2; generation <= MANY_FILES; generation++)
+        ck_assert_int_eq(record_add_garbage(&rec, generation, NAMING_LARDER, replica_at("v1:1")),
+                         ST_OK);
+}
+
 /* A key that is overwritten all the time must not occupy the volumes, or block its writers, for
  * long. */
 START_TEST(a_careful_purge_removes_at_most_64_files)
 {
-    record_is("W1;garbage 1 larder v1:1;");
-    for (unsigned i = 2; i <= 70; i++)
-        ck_assert_int_eq(record_add_garbage(&rec, i, NAMING_LARDER, replica_at("v1:1")), ST_OK);
+    record_has_many_garbage_files();
 
-    /* A careful purge (1) removes only 64 of the 70 files. A client's DELETE removes them all. */
-    start_purge(_i ? CAREFUL : FOR_CLIENT);
-    ck_assert_uint_eq(questions.items, _i ? 64 : 70);
+    start_purge(CAREFUL);
+    ck_assert_uint_eq(questions.items, CAREFUL_FILES_MAX);
+    volumes_all_answer("204");
 
-    /* Every deletion succeeds with 204. */
-    char answers[70 * 4 + 1] = "";
-    for (unsigned i = 0; i < questions.items; i++)
-        memcpy(answers + (size_t)4 * i, i + 1 < questions.items ? "204 " : "204",
-               i + 1 < questions.items ? 4 : 3);
-    trace[0] = 0;
-    volumes_answer(answers);
-    ck_assert_uint_eq(rec.garbage.count, _i ? 6 : 0);
+    ck_assert_uint_eq(rec.garbage.count, MANY_FILES - CAREFUL_FILES_MAX);
+}
+END_TEST
+
+START_TEST(a_purge_for_a_client_removes_all_files)
+{
+    record_has_many_garbage_files();
+
+    start_purge(FOR_CLIENT);
+    ck_assert_uint_eq(questions.items, MANY_FILES);
+    volumes_all_answer("204");
+
+    ck_assert_uint_eq(rec.garbage.count, 0);
 }
 END_TEST
 
@@ -123,20 +156,22 @@ START_TEST(volumes_that_cannot_delete_are_not_asked)
 {
     record_is("W1;garbage 1 larder v1:1;garbage 1 larder v2:1;garbage 1 larder v3:1;"
               "garbage 1 larder v4:1;");
-    fake_volumes[0].state = VOLUME_DOWN;
-    fake_volumes[1].state = VOLUME_READ_ONLY;
-    fake_volumes[2].state = VOLUME_FULL; /* A full volume still accepts deletions. */
-    fake_volumes[3].settled = false;
+    fake_volumes[V1].state = VOLUME_DOWN;
+    fake_volumes[V2].state = VOLUME_READ_ONLY;
+    fake_volumes[V3].state = VOLUME_FULL; /* A full volume still accepts deletions. */
+    fake_volumes[V4].settled = false;
 
     /* A careful purge asks only a volume that is writable or full, and has settled. */
     start_purge(CAREFUL);
     ck_trace("ask:DELETE(v3:1@1) ");
     volumes_answer("204");
+
     ck_assert_uint_eq(rec.garbage.count, 3);
 
     start_purge(FOR_CLIENT); /* A client's DELETE does not wait for the volume to settle. */
     ck_trace("ask:DELETE(v4:1@1) ");
     volumes_answer("204");
+
     ck_assert_uint_eq(rec.garbage.count, 2);
 }
 END_TEST
@@ -146,11 +181,16 @@ END_TEST
 START_TEST(a_404_from_an_unsettled_volume_keeps_the_garbage)
 {
     record_is("W1;tombstone 1;garbage 1 larder v1:1;garbage 1 larder v2:1;garbage 1 larder v3:1;");
-    fake_volumes[0].settled = fake_volumes[1].settled = false;
+    fake_volumes[V1].settled = false;
+    fake_volumes[V2].settled = false;
+
     start_purge(FOR_CLIENT);
     volumes_answer("404 204 404");
+
     ck_assert_uint_eq(rec.garbage.count, 1);
     ck_assert_str_eq(rec.garbage.list[0].location, "v1:1");
+
+    /* Since garbage remains, the tombstone stays, and is sent to volumes. */
     index_commits();
     volumes_all_answer("204");
     ck_assert_uint_eq(purges_ended, 1);
@@ -158,26 +198,29 @@ START_TEST(a_404_from_an_unsettled_volume_keeps_the_garbage)
 }
 END_TEST
 
-START_TEST(a_tombstone_ends_with_the_last_copy)
+START_TEST(a_tombstone_ends_with_the_last_garbage_file)
 {
     record_is("W1;tombstone 7;garbage 7 larder v1:1;");
+
     start_purge(FOR_CLIENT);
     ck_trace("ask:DELETE(v1:1@7) ");
     volumes_answer("404");
+
     ck_assert(!rec.has_tombstone);
     ck_assert_uint_eq(purges_ended, 1);
 }
 END_TEST
 
-START_TEST(a_tombstone_goes_to_volumes_while_copies_remain)
+START_TEST(a_tombstone_is_sent_to_volumes_while_garbage_remains)
 {
     record_is("W1;tombstone 7;garbage 7 larder v1:1;garbage 7 larder v2:1;");
-    fake_volumes[1].state = VOLUME_DOWN;
-    fake_volumes[2].kind = VOLUME_WEBDAV;
+    fake_volumes[V2].state = VOLUME_DOWN;
+    fake_volumes[V3].kind = VOLUME_WEBDAV;
 
     /* The file on v2 cannot be removed, so the tombstone goes to other larder volumes. */
     start_purge(FOR_CLIENT);
     volumes_answer("204");
+
     ck_assert_uint_eq(purges_ended, 0);
     ck_trace("ask:DELETE(v1:1@7) commit ");
     index_commits(); /* The volumes are recorded first, so that a crash cannot forget them. */
@@ -187,6 +230,7 @@ START_TEST(a_tombstone_goes_to_volumes_while_copies_remain)
 
     /* Only a volume that responds with 204 counts as a holder. */
     volumes_answer("204 - 404");
+
     ck_assert_uint_eq(purges_ended, 1);
     ck_assert(rec.has_tombstone);
     ck_assert_uint_eq(rec.holder_count, 1); /* A 404 is no promise to keep the tombstone. */
@@ -195,15 +239,16 @@ START_TEST(a_tombstone_goes_to_volumes_while_copies_remain)
 
     start_purge(CAREFUL); /* A volume keeps the tombstone already, so it is not sent again. */
     ck_trace("ask:DELETE() ");
-    volumes_answer("");
+    complete_empty_batch();
+
     ck_assert_uint_eq(purges_ended, 1);
 }
 END_TEST
 
-START_TEST(a_tombstone_is_taken_off_volumes_in_the_end)
+START_TEST(holders_drop_the_tombstone_after_the_last_garbage_file)
 {
     record_is("W1;tombstone 7;garbage 7 larder v2:1;holder v1:1;holder v3:1;");
-    fake_volumes[2].state = VOLUME_DOWN;
+    fake_volumes[V3].state = VOLUME_DOWN;
 
     /* Once the last file is gone, the holders that are up drop the tombstone. */
     start_purge(CAREFUL);
@@ -215,11 +260,13 @@ START_TEST(a_tombstone_is_taken_off_volumes_in_the_end)
     ck_assert(rec.has_tombstone); /* It stays while any volume keeps it. */
 
     /* The record loses the tombstone when the last holder has returned and dropped it. */
-    fake_volumes[2].state = VOLUME_UP;
+    fake_volumes[V3].state = VOLUME_UP;
+
     start_purge(CAREFUL);
-    volumes_answer("");
+    complete_empty_batch();
     ck_trace("ask:DELETE() ask:DELETE(v3:1@0[Larder-Tombstone: drop]) ");
     volumes_answer("204");
+
     ck_assert(!rec.has_tombstone);
 }
 END_TEST
@@ -228,22 +275,25 @@ END_TEST
 START_TEST(a_tombstone_is_taken_off_volumes_that_may_have_it)
 {
     record_is("W1;tombstone 7;garbage 7 larder v2:1;maybe v1:1;maybe v3:1;");
-    fake_volumes[2].state = VOLUME_DOWN;
+    fake_volumes[V3].state = VOLUME_DOWN;
 
     /* The record keeps the tombstone while v3, which may have it, is offline. */
     start_purge(CAREFUL);
     volumes_answer("204");
     ck_trace("ask:DELETE(v2:1@7) ask:DELETE(v1:1@0[Larder-Tombstone: drop]) ");
     volumes_answer("404");
+
     ck_assert_uint_eq(rec.maybe_count, 1);
     ck_assert(rec.has_tombstone);
 
     /* The tombstone goes once v3 has returned and dropped it. */
-    fake_volumes[2].state = VOLUME_UP;
+    fake_volumes[V3].state = VOLUME_UP;
+
     start_purge(CAREFUL);
-    volumes_answer("");
+    complete_empty_batch();
     ck_trace("ask:DELETE() ask:DELETE(v3:1@0[Larder-Tombstone: drop]) ");
     volumes_answer("204");
+
     ck_assert_uint_eq(rec.maybe_count, 0);
     ck_assert(!rec.has_tombstone);
 }
@@ -254,12 +304,14 @@ END_TEST
 START_TEST(a_newer_tombstone_is_sent_again)
 {
     record_is("W1;tombstone 9;garbage 9 larder v2:1;maybe v1:1;maybe v3:1;maybe v4:1;maybe v6:1;");
-    fake_volumes[1].state = VOLUME_DOWN;
+    fake_volumes[V2].state = VOLUME_DOWN;
+
     start_purge(CAREFUL);
-    volumes_answer("");
+    complete_empty_batch();
     ck_trace("ask:DELETE() ask:DELETE(v1:1@0[Larder-Tombstone: 9],"
              "v3:1@0[Larder-Tombstone: 9],v4:1@0[Larder-Tombstone: 9]) ");
     volumes_answer("204 204 204");
+
     ck_assert_uint_eq(rec.holder_count, 3);
     ck_assert_uint_eq(rec.maybe_count, 1); /* v6 must also be told to drop it in the end. */
     ck_assert_uint_eq(fake_index.commits, 0);
@@ -269,11 +321,12 @@ END_TEST
 START_TEST(no_tombstone_is_sent_if_the_commit_fails)
 {
     record_is("W1;tombstone 7;garbage 7 larder v2:1;");
-    fake_volumes[1].state = VOLUME_DOWN;
-    fake_index.fail_at = 1;
+    fake_volumes[V2].state = VOLUME_DOWN;
+    fake_index.fail_at = 1; /* The first commit fails. */
     fake_index.fail_with = ST_NO_SPACE;
+
     start_purge(FOR_CLIENT);
-    volumes_answer("");
+    complete_empty_batch();
     index_commits();
     ck_trace("ask:DELETE() commit ");
     ck_assert_uint_eq(purges_ended, 1);
@@ -283,69 +336,97 @@ START_TEST(no_tombstone_is_sent_if_the_commit_fails)
 END_TEST
 
 /* The old versions of a live key are garbage, but need no tombstone. */
-START_TEST(without_a_tombstone_none_is_made)
+START_TEST(garbage_of_a_live_key_causes_no_tombstone)
 {
     record_is("W1;garbage 7 larder v2:1;");
-    fake_volumes[1].state = VOLUME_DOWN;
+    fake_volumes[V2].state = VOLUME_DOWN;
+
     start_purge(CAREFUL);
     ck_trace("ask:DELETE() ");
-    volumes_answer("");
+    complete_empty_batch();
+
     ck_assert_uint_eq(purges_ended, 1);
     ck_assert_uint_eq(rec.garbage.count, 1);
 }
 END_TEST
 
-START_TEST(requests_that_cannot_start_lose_nothing)
+START_TEST(a_purge_fails_without_a_callback_if_its_deletions_cannot_start)
 {
     record_is("W1;tombstone 7;garbage 7 larder v1:1;");
+    questions.fail_at = 1; /* The first batch of requests cannot start. */
 
-    /* If the first fanout cannot start, the purge fails without a callback. */
-    questions.fail_at = 1;
-    ck_assert_int_eq(purge_start(&fake_worker, "test", &fake_key, &rec, false, count_end, &rec),
-                     ST_NO_MEMORY);
+    ck_assert_int_eq(try_to_start_purge(FOR_CLIENT), ST_NO_MEMORY);
+
     ck_assert_uint_eq(purges_ended, 0);
+    ck_assert(rec.has_tombstone);
+    ck_assert_uint_eq(rec.garbage.count, 1);
+}
+END_TEST
 
-    /* If a later fanout cannot start, the purge ends, and the record forgets nothing. */
-    questions.fail_at = 3; /* This fanout would store the tombstone. */
+START_TEST(the_record_loses_nothing_if_the_tombstone_cannot_be_sent)
+{
+    record_is("W1;tombstone 7;garbage 7 larder v1:1;");
+    questions.fail_at = 2; /* The second batch, which would store the tombstone, cannot start. */
+
     start_purge(FOR_CLIENT);
     volumes_answer("500");
     index_commits();
+
+    ck_assert_uint_eq(questions.count, 2);
     ck_assert_uint_eq(purges_ended, 1);
     ck_assert(rec.has_tombstone);
     ck_assert_uint_eq(rec.garbage.count, 1);
 }
 END_TEST
 
-/* The responses to the deletions: either all replicas are gone, or one is not. */
-static const char *first_answer;
-
-/* memory_sweep() calls this with k = 1, 2 and so on, and the k-th allocation fails. */
-static void play_without_memory(unsigned k)
+/* Runs a purge of two files in which the k-th allocation fails. `responses` has the responses to
+ * the two deletions. */
+static void purge_without_memory(unsigned k, const char *responses)
 {
-    setup();
-    record_is("W1;tombstone 7;garbage 7 larder v1:1;garbage 7 larder v2:1;");
-    if (strcmp(first_answer, "204 204") == 0)
-        ck_assert_int_eq(record_add_holder(&rec, "v3:1"), ST_OK);
     memory_arm(k);
-    enum status st = purge_start(&fake_worker, "test", &fake_key, &rec, false, count_end, &rec);
+    enum status st = try_to_start_purge(FOR_CLIENT);
     if (questions.pending)
-        volumes_answer(first_answer);
+        volumes_answer(responses);
     if (fake_index.pending)
         index_commits();
     if (questions.pending)
         volumes_all_answer("204");
-    memory.left = 0;
+    memory.left = 0; /* Allocations succeed again. */
+
     ck_assert_uint_eq(purges_ended, st == ST_OK);
     /* No file is wrongly taken for removed, and the tombstone stays as long as there is garbage. */
-    ck_assert(st == ST_OK || rec.garbage.count == 2);
-    ck_assert(rec.garbage.count == 0 || rec.has_tombstone);
+    if (st != ST_OK)
+        ck_assert_uint_eq(rec.garbage.count, 2);
+    if (rec.garbage.count > 0)
+        ck_assert(rec.has_tombstone);
     record_free(&rec);
 }
 
-START_TEST(memory_may_run_out_anywhere)
+static void purge_with_one_timeout(unsigned k)
 {
-    first_answer = _i ? "204 204" : "204 -";
-    memory_sweep(play_without_memory);
+    setup();
+    record_is("W1;tombstone 7;garbage 7 larder v1:1;garbage 7 larder v2:1;");
+    purge_without_memory(k, "204 -");
+}
+
+static void purge_completely(unsigned k)
+{
+    setup();
+    record_is("W1;tombstone 7;garbage 7 larder v1:1;garbage 7 larder v2:1;");
+    ck_assert_int_eq(record_add_holder(&rec, "v3:1"), ST_OK);
+    purge_without_memory(k, "204 204");
+}
+
+/* memory_sweep() calls its argument with k = 1, 2 and so on, until no allocation fails. */
+START_TEST(a_purge_that_sends_a_tombstone_survives_any_failed_allocation)
+{
+    memory_sweep(purge_with_one_timeout);
+}
+END_TEST
+
+START_TEST(a_purge_that_drops_a_tombstone_survives_any_failed_allocation)
+{
+    memory_sweep(purge_completely);
 }
 END_TEST
 
@@ -355,10 +436,14 @@ START_TEST(only_removed_volumes_are_forgotten)
               "holder v3:1;holder v4:1;maybe v5:1;maybe v6:1;");
     /* All volumes are lost, but only v1, v3 and v5 were removed from the store. */
     for (size_t i = 0; i < FAKE_VOLUMES; i++)
-        fake_volumes[i] =
-            (struct fake_volume){.state = VOLUME_LOST, .discounted = true, .removed = i % 2 == 0};
+        fake_volumes[i] = (struct fake_volume){.state = VOLUME_LOST, .discounted = true};
+    fake_volumes[V1].removed = true;
+    fake_volumes[V3].removed = true;
+    fake_volumes[V5].removed = true;
+
     start_purge(CAREFUL);
-    volumes_answer("");
+    complete_empty_batch();
+
     SCOPED_BUF work = BUF_INIT;
     ck_assert(record_encode_work(&rec, &work));
     ck_assert_str_eq(work.data,
@@ -369,14 +454,18 @@ END_TEST
 START_TEST(a_tombstone_is_remembered_until_its_removal_is_confirmed)
 {
     record_is("W1;tombstone 7;holder v1:1;holder v2:1;holder v3:1;maybe v4:1;maybe v5:1;");
-    fake_volumes[2].state = VOLUME_READ_ONLY;
-    fake_volumes[3].state = VOLUME_FULL;
+    fake_volumes[V3].state = VOLUME_READ_ONLY;
+    fake_volumes[V4].state = VOLUME_FULL;
+
     start_purge(CAREFUL);
-    volumes_answer("");
+    complete_empty_batch();
 
     /* The read-only v3 is not asked. Of v1, v2, v4 and v5, only v4 confirms the removal. */
     volumes_answer("- 409 204 500");
-    ck_assert(rec.has_tombstone && rec.holder_count == 3 && rec.maybe_count == 1);
+
+    ck_assert(rec.has_tombstone);
+    ck_assert(rec.holder_count == 3);
+    ck_assert(rec.maybe_count == 1);
     ck_assert_str_eq(rec.maybes[0], "v5:1");
 }
 END_TEST
@@ -384,14 +473,19 @@ END_TEST
 START_TEST(a_full_disk_accepts_a_tombstone_but_an_unclaimed_disk_does_not)
 {
     record_is("W1;tombstone 7;garbage 7 larder v1:1;");
-    fake_volumes[0].state = VOLUME_READ_ONLY; /* An unclaimed disk has this state. */
-    fake_volumes[1].state = VOLUME_FULL;
+    fake_volumes[V1].state = VOLUME_READ_ONLY; /* An unclaimed disk has this state. */
+    fake_volumes[V2].state = VOLUME_FULL;
+
     start_purge(CAREFUL);
-    volumes_answer("");
-    ck_assert(fake_index.pending->uses_reserve && !fake_index.pending->lazy);
+    complete_empty_batch();
+
+    /* The commit is synced, and may use the index's reserve of space, because it protects data. */
+    ck_assert(fake_index.pending->uses_reserve);
+    ck_assert(!fake_index.pending->lazy);
     index_commits();
     ck_index("", "W1;tombstone 7;garbage 7 larder v1:1;maybe v2:1;maybe v3:1;maybe v4:1;");
-    volumes_answer("204 500 409");
+
+    volumes_answer("204 500 409"); /* Only v2, the full disk, stores the tombstone. */
     ck_assert_uint_eq(rec.holder_count, 1);
 }
 END_TEST
@@ -400,19 +494,22 @@ int main(void)
 {
     const struct played tests[] = {
         {garbage_that_is_gone_leaves_the_list, 1},
-        {only_garbage_that_is_due_is_removed, 2},
-        {a_careful_purge_removes_at_most_64_files, 2},
+        {only_garbage_that_is_due_is_removed, ROW_COUNT(both_kinds)},
+        {a_careful_purge_removes_at_most_64_files, 1},
+        {a_purge_for_a_client_removes_all_files, 1},
         {volumes_that_cannot_delete_are_not_asked, 1},
         {a_404_from_an_unsettled_volume_keeps_the_garbage, 1},
-        {a_tombstone_ends_with_the_last_copy, 1},
-        {a_tombstone_goes_to_volumes_while_copies_remain, 1},
-        {a_tombstone_is_taken_off_volumes_in_the_end, 1},
+        {a_tombstone_ends_with_the_last_garbage_file, 1},
+        {a_tombstone_is_sent_to_volumes_while_garbage_remains, 1},
+        {holders_drop_the_tombstone_after_the_last_garbage_file, 1},
         {a_tombstone_is_taken_off_volumes_that_may_have_it, 1},
         {a_newer_tombstone_is_sent_again, 1},
         {no_tombstone_is_sent_if_the_commit_fails, 1},
-        {without_a_tombstone_none_is_made, 1},
-        {requests_that_cannot_start_lose_nothing, 1},
-        {memory_may_run_out_anywhere, 2},
+        {garbage_of_a_live_key_causes_no_tombstone, 1},
+        {a_purge_fails_without_a_callback_if_its_deletions_cannot_start, 1},
+        {the_record_loses_nothing_if_the_tombstone_cannot_be_sent, 1},
+        {a_purge_that_sends_a_tombstone_survives_any_failed_allocation, 1},
+        {a_purge_that_drops_a_tombstone_survives_any_failed_allocation, 1},
         {only_removed_volumes_are_forgotten, 1},
         {a_tombstone_is_remembered_until_its_removal_is_confirmed, 1},
         {a_full_disk_accepts_a_tombstone_but_an_unclaimed_disk_does_not, 1},

@@ -2,10 +2,10 @@
  * Tests when a write to a bucket with a quota is admitted, is refused, or has to wait.
  *
  * The ledger tracks each bucket's usage, which is unknown until the bucket has been counted once.
- * The quota is 100 bytes unless a test changes it. A write
- * is admitted (ST_OK), refused (ST_QUOTA), or told to wait (ST_BUSY). It waits up to one second for
- * the first count. It waits up to three seconds for the bytes of multipart uploads or of other
- * shards to fall, and each fall restarts that wait.
+ * The quota is 100 bytes unless a test changes it. A write is admitted (ST_OK), refused (ST_QUOTA),
+ * or told to wait (ST_BUSY). It waits up to one second for the first count. It waits up to three
+ * seconds for the bytes of multipart uploads or of other shards to fall, and each fall restarts
+ * that wait.
  */
 #include <string.h>
 

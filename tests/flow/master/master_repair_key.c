@@ -3,9 +3,10 @@
  *
  * The janitor is the background job that removes garbage and repairs replicas. index_holds() sets
  * the key's record and its work entry, "W1;...". That entry lists "garbage GENERATION NAMING
- * VOLUME", which "due TIME" delays, and may mark the key as under-replicated ("few") or as needing
- * a check ("suspect"). A "tombstone" records a deletion, and a "holder" is a volume with a
- * tombstone file. The fake clock starts at 1700000000.
+ * VOLUME" (a version's number, its scheme for file names, and its place), which "due TIME" delays,
+ * and may mark the key as under-replicated ("few") or as needing a check ("suspect"). A "tombstone"
+ * records a deletion, and a "holder" is a volume with a tombstone file. The fake clock starts at
+ * 1700000000.
  *
  * The two steps of the work are fakes. The purge of garbage is `burial`, traced as "bury", and the
  * placing of replicas is `placing`, traced as "place". A test changes their `rec` as the real step
@@ -25,9 +26,12 @@
 #include "tests/flow/fakes/fake_no_history.h"
 #include "tests/flow/fakes/fake_purge.h"
 #include "tests/flow/fakes/fake_volumes.h"
+#include "tests/unit/rows.h"
 
 /* The record of an object with an MD5, and with replicas on the volumes v1 and v2. */
-#define VALUE "HASH00000000000000000000000000000001v1:1,v2:1"
+#define RECORD "HASH00000000000000000000000000000001v1:1,v2:1"
+
+enum { OBJECT_SIZE = 100 };
 
 uint64_t volumes_loss_count(struct volumes *volumes UNUSED)
 {
@@ -59,12 +63,6 @@ static struct {
     void *arg;
 } placing;
 
-static void burial_ends(void)
-{
-    ck_assert(burial.careful);
-    burial_is_over();
-}
-
 enum status place_replicas_start(struct worker *worker UNUSED, const char *request UNUSED,
                                  const struct key *key UNUSED, struct record *rec,
                                  place_replicas_done *done, void *arg)
@@ -84,10 +82,32 @@ bool place_replicas_would_help(struct worker *worker UNUSED, const struct key *k
     return !placing.would_not_help;
 }
 
-static void placing_ends(enum status st, uint64_t moved)
+static void placing_ends_after_one_copy(uint64_t bytes)
 {
+    const size_t replicas = 1;
     placing.rec = NULL;
-    placing.done(placing.arg, st, moved != 0, moved);
+    placing.done(placing.arg, ST_OK, replicas, bytes);
+}
+
+static void placing_ends_without_a_copy(enum status st)
+{
+    const size_t replicas = 0;
+    const uint64_t bytes = 0;
+    placing.rec = NULL;
+    placing.done(placing.arg, st, replicas, bytes);
+}
+
+/* --- Steps of the fake purge --- */
+
+static void purge_removes(uint64_t generation, const char *location)
+{
+    record_drop_garbage(burial.rec, generation, replica_at(location));
+}
+
+static void end_purge(void)
+{
+    ck_assert(burial.careful); /* The janitor must ask for the checks of a background purge. */
+    burial_is_over();
 }
 
 /* --- One key --- */
@@ -95,14 +115,14 @@ static void placing_ends(enum status st, uint64_t moved)
 static struct attempts *attempts;
 static bool fix_replicas; /* If false, the janitor only removes garbage and tombstones. */
 static unsigned ends;
-static enum repair_key_result ended;
+static enum repair_key_result result;
 
 static void record_result(void *arg, enum repair_key_result end)
 {
     ck_assert_ptr_eq(arg, &ends);
     ck_assert(!fake_lock.held);
     ends++;
-    ended = end;
+    result = end;
 }
 
 static void setup(void)
@@ -136,25 +156,28 @@ static void start_repair(void)
     loop_turns();
 }
 
-#define ck_ended(end)                                                                              \
+/* Runs the event loop, and checks that the repair has ended once, with this result. */
+#define ck_result(end)                                                                             \
     do {                                                                                           \
         loop_turns();                                                                              \
         ck_assert_uint_eq(ends, 1);                                                                \
-        ck_assert_int_eq(ended, end);                                                              \
+        ck_assert_int_eq(result, end);                                                             \
     } while (0)
 
-START_TEST(a_put_that_failed_is_cleared_away)
+START_TEST(the_garbage_of_a_failed_put_is_removed)
 {
     index_holds("", "W1;garbage 0 larder v1:1;garbage 0 larder v2:1;");
+
     start_repair();
     ck_trace("lock bury ");
-    record_drop_garbage(burial.rec, 0, replica_at("v1:1"));
-    record_drop_garbage(burial.rec, 0, replica_at("v2:1"));
-    burial_ends();
+    purge_removes(0, "v1:1");
+    purge_removes(0, "v2:1");
+    end_purge();
     ck_trace("commit-lazy ");
     index_commits();
+
     ck_index("", "");
-    ck_ended(REPAIR_KEY_DONE);
+    ck_result(REPAIR_KEY_DONE);
     ck_trace("unlock ");
 }
 END_TEST
@@ -164,8 +187,10 @@ START_TEST(nothing_is_erased_while_the_index_is_broken)
 {
     index_holds("", "W1;garbage 0 larder v1:1;garbage 0 larder v2:1;");
     fake_index.health = ST_NO_SPACE;
+
     start_repair();
-    ck_ended(REPAIR_KEY_LATER);
+
+    ck_result(REPAIR_KEY_LATER);
     ck_trace("lock unlock ");
 }
 END_TEST
@@ -176,8 +201,10 @@ START_TEST(nothing_is_erased_by_a_record_that_may_be_outdated)
 {
     index_holds("", "W1;garbage 0 larder v1:1;garbage 0 larder v2:1;");
     fake_index.has_hidden_write = true;
+
     start_repair();
-    ck_ended(REPAIR_KEY_LATER);
+
+    ck_result(REPAIR_KEY_LATER);
     ck_trace("lock unlock ");
 }
 END_TEST
@@ -185,17 +212,19 @@ END_TEST
 START_TEST(garbage_that_cannot_be_removed_stays_listed)
 {
     index_holds("", "W1;garbage 0 larder v1:1;garbage 0 larder v2:1;");
+
     start_repair();
-    burial_ends(); /* Nothing was removed, so nothing is written. */
-    ck_ended(REPAIR_KEY_LATER);
+    end_purge(); /* Nothing was removed, so nothing is written. */
+    ck_result(REPAIR_KEY_LATER);
     ck_trace("lock bury unlock ");
 
     /* In the next round, one of the two files is removed. */
     start_repair();
-    record_drop_garbage(burial.rec, 0, replica_at("v1:1"));
-    burial_ends();
+    purge_removes(0, "v1:1");
+    end_purge();
     index_commits();
-    ck_ended(REPAIR_KEY_MORE);
+
+    ck_result(REPAIR_KEY_MORE);
     ck_index("", "W1;garbage 0 larder v2:1;");
 }
 END_TEST
@@ -203,44 +232,51 @@ END_TEST
 START_TEST(a_deleted_key_leaves_the_index_with_its_tombstone)
 {
     index_holds("", "W1;tombstone 3;garbage 3 larder v1:1;holder v2:1;");
+
     start_repair();
-    record_drop_garbage(burial.rec, 3, replica_at("v1:1"));
+    purge_removes(3, "v1:1");
     record_drop_holder(burial.rec, "v2:1");
     burial.rec->has_tombstone = false;
-    burial_ends();
+    end_purge();
     index_commits();
+
     ck_index("", "");
-    ck_ended(REPAIR_KEY_DONE);
+    ck_result(REPAIR_KEY_DONE);
 }
 END_TEST
 
-START_TEST(what_is_not_due_is_left_alone)
+START_TEST(garbage_is_removed_only_when_it_is_due)
 {
-    index_holds(VALUE, "W1;due 1700005000;garbage 0 larder v3:1;");
+    index_holds(RECORD, "W1;due 1700005000;garbage 0 larder v3:1;");
 
     /* Garbage stays until it is due. */
     start_repair();
+
     ck_trace("lock unlock ");
-    ck_ended(REPAIR_KEY_LATER);
+    ck_result(REPAIR_KEY_LATER);
 
     /* Five seconds later, it is removed. */
     time_passes(5000);
+
     start_repair();
     ck_trace("lock bury ");
-    record_drop_garbage(burial.rec, 0, replica_at("v3:1"));
-    burial_ends();
+    purge_removes(0, "v3:1");
+    end_purge();
     index_commits();
-    ck_index(VALUE, ""); /* The object itself stays. */
-    ck_ended(REPAIR_KEY_DONE);
+
+    ck_index(RECORD, ""); /* The object itself stays. */
+    ck_result(REPAIR_KEY_DONE);
 }
 END_TEST
 
 START_TEST(a_key_without_work_is_done)
 {
-    index_holds(VALUE, "");
+    index_holds(RECORD, "");
+
     start_repair();
+
     ck_trace("lock unlock ");
-    ck_ended(REPAIR_KEY_DONE);
+    ck_result(REPAIR_KEY_DONE);
 }
 END_TEST
 
@@ -248,60 +284,91 @@ START_TEST(a_locked_key_is_reported_busy)
 {
     fake_lock.taken = true;
     index_holds("", "W1;garbage 0 larder v1:1;");
+
     start_repair();
+
     ck_trace("");
-    ck_ended(REPAIR_KEY_BUSY);
+    ck_result(REPAIR_KEY_BUSY);
 }
 END_TEST
 
 START_TEST(an_unreadable_record_is_left_for_later)
 {
     fake_index.read_fails = ST_CORRUPT;
+
     start_repair();
+
     ck_trace("lock unlock ");
-    ck_ended(REPAIR_KEY_LATER);
+    ck_result(REPAIR_KEY_LATER);
 }
 END_TEST
 
 START_TEST(an_under_replicated_key_is_repaired)
 {
-    index_holds(VALUE, "W1;few;");
+    index_holds(RECORD, "W1;few;");
+
     start_repair();
     ck_trace("lock place "); /* There is no garbage. */
     ck_assert_int_eq(record_add_file(placing.rec, replica_at("v3:1")), ST_OK);
     placing.rec->under_replicated = false;
-    placing_ends(ST_OK, 100);
+    placing_ends_after_one_copy(OBJECT_SIZE);
     ck_trace("commit "); /* It is synced, because other replicas may be deleted on its strength. */
     index_commits();
-    ck_index(VALUE ",v3:1", "");
-    ck_ended(REPAIR_KEY_DONE);
+
+    ck_index(RECORD ",v3:1", "");
+    ck_result(REPAIR_KEY_DONE);
 }
 END_TEST
 
 START_TEST(copying_an_empty_object_is_progress)
 {
-    index_holds(VALUE, "W1;few;");
+    index_holds(RECORD, "W1;few;");
+
     start_repair();
     ck_assert_int_eq(record_add_file(placing.rec, replica_at("v3:1")), ST_OK);
-    placing.rec = NULL;
-    placing.done(placing.arg, ST_OK, 1, 0); /* One file of 0 bytes was copied. */
+    placing_ends_after_one_copy(0);
     index_commits();
-    ck_ended(REPAIR_KEY_MORE);
+
+    ck_result(REPAIR_KEY_MORE);
 }
 END_TEST
 
-/* The placing fails (0), cannot start (1), or is not tried because it would not help (2). */
-START_TEST(a_repair_without_progress_commits_nothing)
+START_TEST(a_placing_that_fails_commits_nothing)
 {
-    index_holds(VALUE, "W1;few;");
-    placing.cannot_start = _i == 1;
-    placing.would_not_help = _i == 2;
+    index_holds(RECORD, "W1;few;");
+
     start_repair();
-    if (_i == 0)
-        placing_ends(ST_UNAVAILABLE, 0);
-    ck_index(VALUE, "W1;few;");
-    ck_ended(REPAIR_KEY_LATER);
-    ck_assert_uint_eq(fake_index.commits, 0); /* The janitor decides when to try again. */
+    placing_ends_without_a_copy(ST_UNAVAILABLE);
+
+    ck_result(REPAIR_KEY_LATER);
+    ck_index(RECORD, "W1;few;");
+    ck_assert_uint_eq(fake_index.commits, 0);
+}
+END_TEST
+
+START_TEST(a_placing_that_cannot_start_commits_nothing)
+{
+    index_holds(RECORD, "W1;few;");
+    placing.cannot_start = true;
+
+    start_repair();
+
+    ck_result(REPAIR_KEY_LATER);
+    ck_index(RECORD, "W1;few;");
+    ck_assert_uint_eq(fake_index.commits, 0);
+}
+END_TEST
+
+START_TEST(a_placing_that_would_not_help_commits_nothing)
+{
+    index_holds(RECORD, "W1;few;");
+    placing.would_not_help = true;
+
+    start_repair();
+
+    ck_result(REPAIR_KEY_LATER);
+    ck_index(RECORD, "W1;few;");
+    ck_assert_uint_eq(fake_index.commits, 0);
 }
 END_TEST
 
@@ -309,28 +376,33 @@ END_TEST
  * amount of work is the same as before, but the work is different. */
 START_TEST(changed_work_of_the_same_amount_is_committed)
 {
-    index_holds(VALUE, "W1;few;");
+    index_holds(RECORD, "W1;few;");
+
     start_repair();
     placing.rec->under_replicated = false;
-    ck_assert_int_eq(record_set_replicas(placing.rec, (const char *[]){"v1:1"}, 1), ST_OK);
+    const char *remaining[] = {"v1:1"};
+    ck_assert_int_eq(record_set_replicas(placing.rec, remaining, 1), ST_OK);
     ck_assert_int_eq(record_add_garbage(placing.rec, 0, NAMING_MKV, replica_at("v2:1")), ST_OK);
-    placing_ends(ST_OK, 0);
+    placing_ends_without_a_copy(ST_OK);
     index_commits();
+
     ck_index("HASH00000000000000000000000000000001v1:1", "W1;garbage 0 mkv v2:1;");
-    ck_ended(REPAIR_KEY_MORE);
+    ck_result(REPAIR_KEY_MORE);
 }
 END_TEST
 
 START_TEST(a_failed_commit_leaves_the_work_for_later)
 {
     index_holds("", "W1;garbage 0 larder v1:1;");
-    fake_index.fail_at = 1;
+    fake_index.fail_at = 1; /* The first commit fails. */
     fake_index.fail_with = ST_NO_SPACE;
+
     start_repair();
-    record_drop_garbage(burial.rec, 0, replica_at("v1:1"));
-    burial_ends();
+    purge_removes(0, "v1:1");
+    end_purge();
     index_commits();
-    ck_ended(REPAIR_KEY_LATER);
+
+    ck_result(REPAIR_KEY_LATER);
     ck_index("", "W1;garbage 0 larder v1:1;");
 }
 END_TEST
@@ -339,82 +411,115 @@ START_TEST(a_purge_that_cannot_start_is_left_for_later)
 {
     index_holds("", "W1;garbage 0 larder v1:1;");
     burial.cannot_start = true;
+
     start_repair();
+
     ck_trace("lock unlock ");
-    ck_ended(REPAIR_KEY_LATER);
+    ck_result(REPAIR_KEY_LATER);
 }
 END_TEST
 
 /* The repair does not wait for the garbage to fall due. */
 START_TEST(replicas_are_repaired_before_garbage_is_due)
 {
-    index_holds(VALUE, "W1;few;due 1700005000;garbage 0 larder v4:1;");
+    index_holds(RECORD, "W1;few;due 1700005000;garbage 0 larder v4:1;");
+
     start_repair();
     ck_trace("lock place ");
     ck_assert_int_eq(record_add_file(placing.rec, replica_at("v3:1")), ST_OK);
     placing.rec->under_replicated = false;
-    placing_ends(ST_OK, 100);
+    placing_ends_after_one_copy(OBJECT_SIZE);
     index_commits();
-    ck_index(VALUE ",v3:1", "W1;due 1700005000;garbage 0 larder v4:1;");
-    ck_ended(REPAIR_KEY_MORE);
+
+    ck_index(RECORD ",v3:1", "W1;due 1700005000;garbage 0 larder v4:1;");
+    ck_result(REPAIR_KEY_MORE);
 }
 END_TEST
 
-/* Conversely, garbage is removed even while the replicas cannot be repaired. */
-START_TEST(garbage_is_removed_where_nothing_is_to_be_repaired_now)
+START_TEST(garbage_is_removed_while_replicas_are_not_being_repaired)
 {
-    index_holds(VALUE, "W1;suspect;garbage 0 larder v4:1;");
-    fix_replicas = _i != 0;
+    index_holds(RECORD, "W1;suspect;garbage 0 larder v4:1;");
+    fix_replicas = false;
 
-    /* The repair is not attempted (0), or fails (1). */
     start_repair();
-    record_drop_garbage(burial.rec, 0, replica_at("v4:1"));
-    burial_ends();
-    if (_i)
-        placing_ends(ST_NOT_FOUND, 0);
-    ck_trace(_i ? "lock bury place commit " : "lock bury commit-lazy ");
-
+    purge_removes(0, "v4:1");
+    end_purge();
+    ck_trace("lock bury commit-lazy ");
     index_commits();
-    ck_index(VALUE, "W1;suspect;");
-    ck_ended(_i ? REPAIR_KEY_LATER
-                : REPAIR_KEY_MORE); /* MORE would retry a failed repair at once. */
+
+    ck_index(RECORD, "W1;suspect;");
+    ck_result(REPAIR_KEY_MORE);
 }
 END_TEST
 
-/* The janitor waits for the lock of a busy key if that key has more than 200 garbage files. */
-START_TEST(a_key_with_much_garbage_is_waited_for)
+START_TEST(garbage_is_removed_even_if_the_repair_of_replicas_fails)
 {
-    struct buf work = BUF_INIT;
+    index_holds(RECORD, "W1;suspect;garbage 0 larder v4:1;");
+
+    start_repair();
+    purge_removes(0, "v4:1");
+    end_purge();
+    placing_ends_without_a_copy(ST_NOT_FOUND);
+    ck_trace("lock bury place commit ");
+    index_commits();
+
+    ck_index(RECORD, "W1;suspect;");
+    ck_result(REPAIR_KEY_LATER); /* MORE would retry the failed repair at once. */
+}
+END_TEST
+
+/* The janitor waits for about a second for the lock of a busy key, but only if the key has more
+ * than 200 garbage files. */
+static void index_holds_201_garbage_files(void)
+{
+    SCOPED_BUF work = BUF_INIT;
     buf_adds(&work, "W1;");
-    for (int i = 0; i <= 200; i++)
-        buf_addf(&work, "garbage %d larder v1:1;", i);
-    index_holds(VALUE, buf_text(&work));
-    buf_free(&work);
+    for (int generation = 0; generation < 201; generation++)
+        buf_addf(&work, "garbage %d larder v1:1;", generation);
+    index_holds(RECORD, buf_text(&work));
+}
 
-    /* The janitor gives up after about a second (0). */
+START_TEST(a_key_with_much_garbage_is_reported_busy_if_it_stays_locked)
+{
+    index_holds_201_garbage_files();
     fake_lock.taken = true;
-    start_repair();
-    time_passes(_i ? 100 : 2000);
-    ck_trace("");
-    ck_assert_uint_eq(ends, _i ? 0 : 1);
-    if (_i == 0) {
-        ck_ended(REPAIR_KEY_BUSY);
-        return;
-    }
 
-    /* It purges the key if the lock becomes free before then (1). */
-    fake_lock.taken = false;
-    time_passes(5);
-    ck_trace("lock bury ");
-    burial_ends();
-    ck_ended(REPAIR_KEY_LATER);
+    start_repair();
+    time_passes(2000);
+
+    ck_trace("");
+    ck_assert_uint_eq(ends, 1);
+    ck_result(REPAIR_KEY_BUSY);
 }
 END_TEST
 
-static const struct {
+START_TEST(a_key_with_much_garbage_is_purged_if_its_lock_is_released_soon)
+{
+    index_holds_201_garbage_files();
+    fake_lock.taken = true;
+
+    start_repair();
+    time_passes(100);
+    ck_trace("");
+    ck_assert_uint_eq(ends, 0);
+
+    fake_lock.taken = false;
+    time_passes(5); /* The janitor tries the lock again. */
+    ck_trace("lock bury ");
+    end_purge();
+    ck_result(REPAIR_KEY_LATER); /* The purge has removed nothing. */
+}
+END_TEST
+
+static const struct futile_work {
+    const char *name;
     const char *work;
     bool is_purge;
-} futile[] = {{"W1;few;", false}, {"W1;suspect;", false}, {"W1;garbage 0 larder v3:1;", true}};
+} futile[] = {
+    {.name = "too few replicas", .work = "W1;few;"},
+    {.name = "suspect replicas", .work = "W1;suspect;"},
+    {.name = "garbage", .work = "W1;garbage 0 larder v3:1;", .is_purge = true},
+};
 
 /* Returns the number of attempts in ten rounds, none of which succeeds. */
 static unsigned count_attempts(bool is_purge)
@@ -422,56 +527,71 @@ static unsigned count_attempts(bool is_purge)
     unsigned count = 0;
     for (int i = 0; i < 10; i++) {
         start_repair();
-        count += burial.rec || placing.rec;
+        if (burial.rec || placing.rec)
+            count++;
         if (is_purge && burial.rec)
-            burial_ends();
+            end_purge();
         else if (placing.rec)
-            placing_ends(ST_OK, 0);
-        ck_ended(REPAIR_KEY_LATER);
+            placing_ends_without_a_copy(ST_OK);
+        ck_result(REPAIR_KEY_LATER);
     }
     return count;
 }
 
 /* After ATTEMPTS_MAX failures, the work waits until a volume's state changes. A volume that only
  * becomes slow does not count as changed. */
-START_TEST(futile_work_waits_for_a_change)
+START_TEST(work_that_keeps_failing_waits_for_a_volume_to_change)
 {
-    index_holds(VALUE, futile[_i].work);
-    ck_assert_uint_eq(count_attempts(futile[_i].is_purge), ATTEMPTS_MAX);
+    const struct futile_work *row = &futile[_i];
+    index_holds(RECORD, row->work);
+    ck_row(count_attempts(row->is_purge) == ATTEMPTS_MAX);
+
     fake_volumes[0].state = VOLUME_SLOW;
-    ck_assert_uint_eq(count_attempts(futile[_i].is_purge), 0);
+    ck_row(count_attempts(row->is_purge) == 0);
+
     fake_volumes[0].state = VOLUME_FULL;
-    ck_assert_uint_eq(count_attempts(futile[_i].is_purge), ATTEMPTS_MAX);
+    ck_row(count_attempts(row->is_purge) == ATTEMPTS_MAX);
 }
 END_TEST
 
+/* These respond to the HEADs of the replicas. The second replica is always intact. */
+static void heads_find_first_replica_present(void)
+{
+    copies_are(well);
+}
+
+static void heads_find_first_replica_quarantined(void)
+{
+    copies_are((struct fanout_response){.http = 404, .is_quarantined = true});
+}
+
 START_TEST(corrupt_files_are_read_again_only_if_they_have_changed)
 {
-    const struct fanout_response quarantined = {.http = 404, .is_quarantined = true};
-    index_holds(VALUE, "W1;suspect;");
+    index_holds(RECORD, "W1;suspect;");
 
-    /* After each copy that fails on corrupt files, the janitor sends HEADs, to which copies_are()
-     * responds for the first replica. It copies again until two sets of responses in a row are
-     * equal. */
+    /* After each copy that fails on corrupt files, the janitor sends HEADs. It copies again until
+     * two sets of responses in a row are equal. */
     start_repair();
-    placing_ends(ST_CORRUPT, 0);
-    copies_are(well);
-    placing_ends(ST_CORRUPT, 0);
-    copies_are(quarantined);
-    placing_ends(ST_CORRUPT, 0);
-    copies_are(quarantined);
-    ck_ended(REPAIR_KEY_LATER);
+    placing_ends_without_a_copy(ST_CORRUPT);
+    heads_find_first_replica_present();
+    placing_ends_without_a_copy(ST_CORRUPT);
+    heads_find_first_replica_quarantined();
+    placing_ends_without_a_copy(ST_CORRUPT);
+    heads_find_first_replica_quarantined();
+    ck_result(REPAIR_KEY_LATER);
 
     /* Later rounds begin with the HEADs. A change of another volume causes no new copy, but a
      * changed file does. */
     fake_volumes[3].state = VOLUME_DOWN;
+
     start_repair();
-    copies_are(quarantined);
-    ck_ended(REPAIR_KEY_LATER);
+    heads_find_first_replica_quarantined();
+    ck_result(REPAIR_KEY_LATER);
+
     start_repair();
-    copies_are(well);
-    placing_ends(ST_UNAVAILABLE, 0);
-    ck_ended(REPAIR_KEY_LATER);
+    heads_find_first_replica_present();
+    placing_ends_without_a_copy(ST_UNAVAILABLE);
+    ck_result(REPAIR_KEY_LATER);
 }
 END_TEST
 
@@ -479,27 +599,28 @@ END_TEST
 static void play_without_memory(unsigned k)
 {
     setup();
-    index_holds(VALUE, "W1;few;garbage 0 larder v3:1;");
+    index_holds(RECORD, "W1;few;garbage 0 larder v3:1;");
     memory_arm(k);
     bool started = repair_key_start(&fake_worker, fake_worker.loop, attempts, &fake_key,
                                     fix_replicas, record_result, &ends);
     loop_turns();
     if (burial.rec) {
-        record_drop_garbage(burial.rec, 0, replica_at("v3:1"));
-        burial_ends();
+        purge_removes(0, "v3:1");
+        end_purge();
     }
     if (placing.rec)
-        placing_ends(ST_UNAVAILABLE, 0);
+        placing_ends_without_a_copy(ST_UNAVAILABLE);
     if (fake_index.pending)
         index_commits();
-    memory.left = 0;
+    memory.left = 0; /* Allocations succeed again. */
+
     loop_turns();
     ck_assert_uint_eq(ends, started);
     ck_assert_uint_eq(count_words(trace, "lock"), count_words(trace, "unlock"));
-    ck_assert_str_eq(fake_index.value, VALUE);
+    ck_assert_str_eq(fake_index.value, RECORD);
 }
 
-START_TEST(memory_may_run_out_anywhere)
+START_TEST(a_failed_allocation_neither_keeps_the_lock_nor_changes_the_record)
 {
     memory_sweep(play_without_memory);
 }
@@ -507,27 +628,32 @@ END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{a_put_that_failed_is_cleared_away, 1},
-                                   {nothing_is_erased_while_the_index_is_broken, 1},
-                                   {nothing_is_erased_by_a_record_that_may_be_outdated, 1},
-                                   {garbage_that_cannot_be_removed_stays_listed, 1},
-                                   {a_deleted_key_leaves_the_index_with_its_tombstone, 1},
-                                   {what_is_not_due_is_left_alone, 1},
-                                   {a_key_without_work_is_done, 1},
-                                   {a_locked_key_is_reported_busy, 1},
-                                   {an_unreadable_record_is_left_for_later, 1},
-                                   {an_under_replicated_key_is_repaired, 1},
-                                   {copying_an_empty_object_is_progress, 1},
-                                   {a_repair_without_progress_commits_nothing, 3},
-                                   {changed_work_of_the_same_amount_is_committed, 1},
-                                   {a_failed_commit_leaves_the_work_for_later, 1},
-                                   {a_purge_that_cannot_start_is_left_for_later, 1},
-                                   {replicas_are_repaired_before_garbage_is_due, 1},
-                                   {garbage_is_removed_where_nothing_is_to_be_repaired_now, 2},
-                                   {a_key_with_much_garbage_is_waited_for, 2},
-                                   {futile_work_waits_for_a_change, 3},
-                                   {corrupt_files_are_read_again_only_if_they_have_changed, 1},
-                                   {memory_may_run_out_anywhere, 1},
-                                   {NULL, 0}};
+    const struct played tests[] = {
+        {the_garbage_of_a_failed_put_is_removed, 1},
+        {nothing_is_erased_while_the_index_is_broken, 1},
+        {nothing_is_erased_by_a_record_that_may_be_outdated, 1},
+        {garbage_that_cannot_be_removed_stays_listed, 1},
+        {a_deleted_key_leaves_the_index_with_its_tombstone, 1},
+        {garbage_is_removed_only_when_it_is_due, 1},
+        {a_key_without_work_is_done, 1},
+        {a_locked_key_is_reported_busy, 1},
+        {an_unreadable_record_is_left_for_later, 1},
+        {an_under_replicated_key_is_repaired, 1},
+        {copying_an_empty_object_is_progress, 1},
+        {a_placing_that_fails_commits_nothing, 1},
+        {a_placing_that_cannot_start_commits_nothing, 1},
+        {a_placing_that_would_not_help_commits_nothing, 1},
+        {changed_work_of_the_same_amount_is_committed, 1},
+        {a_failed_commit_leaves_the_work_for_later, 1},
+        {a_purge_that_cannot_start_is_left_for_later, 1},
+        {replicas_are_repaired_before_garbage_is_due, 1},
+        {garbage_is_removed_while_replicas_are_not_being_repaired, 1},
+        {garbage_is_removed_even_if_the_repair_of_replicas_fails, 1},
+        {a_key_with_much_garbage_is_reported_busy_if_it_stays_locked, 1},
+        {a_key_with_much_garbage_is_purged_if_its_lock_is_released_soon, 1},
+        {work_that_keeps_failing_waits_for_a_volume_to_change, ROW_COUNT(futile)},
+        {corrupt_files_are_read_again_only_if_they_have_changed, 1},
+        {a_failed_allocation_neither_keeps_the_lock_nor_changes_the_record, 1},
+        {NULL, 0}};
     return play_all("master_repair_key", tests, setup, teardown);
 }

@@ -21,12 +21,13 @@
 #include "tests/flow/fakes/fake_loop.h"
 #include "tests/flow/fakes/fake_master.h"
 #include "tests/flow/fakes/fake_volumes.h"
+#include "tests/unit/rows.h"
 
-#define MD5     "00000000000000000000000000000001"
-#define SAME    "200=" MD5
-#define OTHER   "200=00000000000000000000000000000002"
-#define LIVE    "L1 live 7 larder " MD5 " v1:1,v2:1"
-#define SURPLUS "W1;garbage 7 larder v3:1;"
+#define MD5       "00000000000000000000000000000001"
+#define SAME_MD5  "200=" MD5
+#define OTHER_MD5 "200=00000000000000000000000000000002"
+#define LIVE      "L1 live 7 larder " MD5 " v1:1,v2:1"
+#define SURPLUS   "W1;garbage 7 larder v3:1;"
 
 static struct record rec;
 static unsigned ends; /* How often the purge has reported its end. */
@@ -46,19 +47,30 @@ static void teardown(void)
     record_free(&rec);
 }
 
-static void ended(void *arg UNUSED)
+static void count_end(void *arg UNUSED)
 {
     ends++;
 }
 
-/* Starts a purge of a key with these index entries. Background work is `careful`, whereas the purge
- * in a client's request is not. */
-static void purge(const char *value, const char *work, bool careful)
+enum purge_kind { FOR_CLIENT, IN_BACKGROUND };
+
+static void load_record(const char *record, const char *work)
 {
-    index_holds(value, work);
-    ck_assert_int_eq(read_index(&rec, true), ST_OK);
-    ck_assert_int_eq(purge_start(&fake_worker, "test", &fake_key, &rec, careful, ended, NULL),
-                     ST_OK);
+    const bool with_work = true;
+    index_holds(record, work);
+    ck_assert_int_eq(read_index(&rec, with_work), ST_OK);
+}
+
+static enum status try_to_start_purge(enum purge_kind kind)
+{
+    bool careful = kind == IN_BACKGROUND;
+    return purge_start(&fake_worker, "test", &fake_key, &rec, careful, count_end, NULL);
+}
+
+static void start_purge(const char *record, const char *work, enum purge_kind kind)
+{
+    load_record(record, work);
+    ck_assert_int_eq(try_to_start_purge(kind), ST_OK);
 }
 
 enum outcome { REMOVED, KEPT, TAKEN_BACK };
@@ -66,170 +78,320 @@ enum outcome { REMOVED, KEPT, TAKEN_BACK };
 /* Completes the purge, and checks what has become of the surplus file on v3:1. */
 static void finish_and_expect(const char *name, enum outcome outcome)
 {
-    ck_assert_msg(strstr(trace, outcome == REMOVED ? "DELETE(v3:1@" : "DELETE()"), "%s: %s", name,
-                  trace);
+    const char *deletion = outcome == REMOVED ? "DELETE(v3:1@" : "DELETE()";
+    ck_assert_msg(strstr(trace, deletion), "%s: %s", name, trace);
+
     volumes_all_answer("204");
+
+    size_t expected_garbage = outcome == KEPT ? 1 : 0;
+    bool is_replica = record_has_file(&rec, replica_at("v3:1"));
     ck_assert_uint_eq(ends, 1);
-    ck_assert_msg(rec.garbage.count == (outcome == KEPT) &&
-                      record_has_file(&rec, replica_at("v3:1")) == (outcome == TAKEN_BACK),
-                  "%s: the record is wrong", name);
+    ck_assert_msg(rec.garbage.count == expected_garbage, "%s: the garbage is wrong", name);
+    ck_assert_msg(is_replica == (outcome == TAKEN_BACK), "%s: the record is wrong", name);
     ck_assert_uint_eq(record_violations(&rec, &fake_key), 0);
 }
 
-#define BOTH SAME " " SAME
+#define BOTH_MATCH SAME_MD5 " " SAME_MD5
 /* An unlinked object is hidden. Before a surplus file goes, UNLINK marks the replicas as hidden. */
 #define UNLINKED "L1 unlinked 7 larder " MD5 " v1:1,v2:1"
 /* The object has generation 0, whose name is reused, and which minikeyvalue's naming shares. */
-#define FIRST        "L1 live 0 larder " MD5 " v1:1,v2:1"
-#define FIRST_NO_MD5 "L1 live 0 larder - v1:1,v2:1"
+#define GENERATION_0        "L1 live 0 larder " MD5 " v1:1,v2:1"
+#define GENERATION_0_NO_MD5 "L1 live 0 larder - v1:1,v2:1"
 /* The two namings give the key "/????" different file names, but give "/k" the same name. */
-#define OTHER_NAME .key = "/????", .record = FIRST, .work = "W1;garbage 0 mkv v3:1;"
+#define OTHER_NAME .key = "/????", .record = GENERATION_0, .work = "W1;garbage 0 mkv v3:1;"
 
 static const struct surplus_case {
     const char *name;
     const char *key, *record, *work; /* The defaults are "/k", LIVE and SURPLUS. */
-    /* The responses to the HEADs and UNLINKs. A request without responses must not be sent. */
-    const char *replicas, *file, *marks;
-    enum volume_state before, after; /* The first disk's state around the HEAD, unless it is up. */
-    unsigned webdav;                 /* The number of a volume that is not a larder-volume. */
-    unsigned failing_request; /* The batch of requests that cannot be sent, counted from 1. */
+
+    /* The disk v1, which has the first replica. Its state is VOLUME_UP by default, and
+     * VOLUME_READ_ONLY if the master has not claimed it (become its owner). */
+    enum volume_state state_before_head, state_after_head;
+    bool is_given_up; /* Its replicas no longer count. */
+    bool first_is_webdav;
+
+    /* A batch of requests that has no responses here must not be sent. */
+    const char *replica_responses; /* to the HEADs of the replicas */
+    const char *file_response;     /* to the HEAD of the surplus file */
+    const char *unlink_responses;  /* to the UNLINKs */
+    unsigned failing_batch;        /* The batch that cannot be sent, counted from 1. */
+
     enum outcome outcome;
-    bool is_given_up; /* The first disk's replicas no longer count. */
-    bool suspect;     /* The record must end up flagged for a check of all its replicas. */
+    bool ends_suspect; /* The record must end up flagged for a check of all its replicas. */
 } cases[] = {
-    {"both match", .replicas = BOTH, .outcome = REMOVED},
-    {"both lack an MD5", .replicas = "200 200/100", .outcome = REMOVED},
-    {"the record lacks an MD5", .record = "L1 live 7 larder - v1:1,v2:1", .replicas = BOTH,
+    {.name = "both match", .replica_responses = BOTH_MATCH, .outcome = REMOVED},
+    {.name = "both lack an MD5", .replica_responses = "200 200/100", .outcome = REMOVED},
+    {.name = "the record lacks an MD5",
+     .record = "L1 live 7 larder - v1:1,v2:1",
+     .replica_responses = BOTH_MATCH,
      .outcome = REMOVED},
-    {"one times out", .replicas = SAME " -", .file = SAME, .outcome = KEPT},
-    {"one fails", .replicas = SAME " 503", .file = SAME, .outcome = KEPT},
-    {"one is forbidden", .replicas = SAME " 403", .file = SAME, .outcome = KEPT},
-    {"one is missing", .replicas = SAME " 404", .file = SAME, .outcome = KEPT, .suspect = true},
-    {"one differs", .replicas = SAME " " OTHER, .file = SAME, .outcome = KEPT, .suspect = true},
-    {"one is empty", .replicas = SAME " 200/0", .file = SAME, .outcome = KEPT, .suspect = true},
-    {"one is too long", .replicas = SAME " 200/101", .file = SAME, .outcome = KEPT,
-     .suspect = true},
-    {"one is corrupt", .work = SURPLUS "corrupt 1;", .replicas = BOTH, .file = SAME,
+    {.name = "one times out",
+     .replica_responses = SAME_MD5 " -",
+     .file_response = SAME_MD5,
      .outcome = KEPT},
-    {"one is down", .before = VOLUME_DOWN, .replicas = SAME, .file = SAME, .outcome = KEPT},
-    {"a full disk counts", .before = VOLUME_FULL, .after = VOLUME_FULL, .replicas = BOTH,
-     .outcome = REMOVED},
-    {"a disk is claimed after the HEAD", .before = VOLUME_READ_ONLY, .replicas = BOTH, .file = SAME,
+    {.name = "one fails",
+     .replica_responses = SAME_MD5 " 503",
+     .file_response = SAME_MD5,
      .outcome = KEPT},
-    {"a claim is lost after the HEAD", .after = VOLUME_READ_ONLY, .replicas = BOTH, .file = SAME,
+    {.name = "one is forbidden",
+     .replica_responses = SAME_MD5 " 403",
+     .file_response = SAME_MD5,
      .outcome = KEPT},
-    {"an unclaimed disk makes the object readable", .before = VOLUME_READ_ONLY,
-     .replicas = SAME " -", .file = SAME, .outcome = KEPT},
-    {"the file is gone", .replicas = SAME " -", .file = "404", .outcome = REMOVED},
-    {"the file is gone, and the rest unknown", .replicas = "- -", .file = "404",
-     .outcome = REMOVED},
-    {"the file differs", .replicas = SAME " -", .file = OTHER, .outcome = KEPT},
-    {"the file cannot be checked", .replicas = SAME " -", .failing_request = 2, .outcome = KEPT},
-    {"only the file responds", .replicas = "- -", .file = SAME, .outcome = TAKEN_BACK,
-     .suspect = true},
-    {"the last file differs", .replicas = "404 404", .file = OTHER, .outcome = KEPT,
-     .suspect = true},
-    {"the last file is short", .replicas = "404 404", .file = "200/99", .outcome = KEPT,
-     .suspect = true},
-    {"the last file times out", .replicas = "404 404", .file = "-", .outcome = KEPT,
-     .suspect = true},
-    {"the last file lacks an MD5", .replicas = "404 404", .file = "200", .outcome = TAKEN_BACK,
-     .suspect = true},
-    {"it has a reused name, but is listed", .record = FIRST_NO_MD5,
-     .work = "W1;garbage 0 larder v3:1;", .replicas = "404 404", .file = "200",
-     .outcome = TAKEN_BACK, .suspect = true},
-    {"a slow replica may return", .is_given_up = true, .replicas = "- 404", .file = "200/100",
-     .outcome = KEPT, .suspect = true},
-    {"an offline replica may return", .before = VOLUME_DOWN, .replicas = "404", .file = "200",
-     .outcome = KEPT, .suspect = true},
-    {"a lost replica will not return", .before = VOLUME_LOST, .is_given_up = true,
-     .replicas = "404", .file = "200", .outcome = TAKEN_BACK, .suspect = true},
-    {"nor will a corrupt one", .work = SURPLUS "corrupt 1;", .replicas = "- 404", .file = "200",
-     .outcome = TAKEN_BACK, .suspect = true},
-    {"another name needs only one replica", OTHER_NAME, .replicas = SAME " -", .outcome = REMOVED},
-    {"that replica must be claimed", OTHER_NAME, .before = VOLUME_READ_ONLY, .replicas = SAME " -",
-     .file = SAME, .outcome = KEPT},
-    {"another name cannot be taken back", OTHER_NAME, .replicas = "- -", .file = SAME,
+    {.name = "one is missing",
+     .replica_responses = SAME_MD5 " 404",
+     .file_response = SAME_MD5,
+     .outcome = KEPT,
+     .ends_suspect = true},
+    {.name = "one differs",
+     .replica_responses = SAME_MD5 " " OTHER_MD5,
+     .file_response = SAME_MD5,
+     .outcome = KEPT,
+     .ends_suspect = true},
+    {.name = "one is empty",
+     .replica_responses = SAME_MD5 " 200/0",
+     .file_response = SAME_MD5,
+     .outcome = KEPT,
+     .ends_suspect = true},
+    {.name = "one is too long",
+     .replica_responses = SAME_MD5 " 200/101",
+     .file_response = SAME_MD5,
+     .outcome = KEPT,
+     .ends_suspect = true},
+    {.name = "one is corrupt",
+     .work = SURPLUS "corrupt 1;",
+     .replica_responses = BOTH_MATCH,
+     .file_response = SAME_MD5,
      .outcome = KEPT},
-    {"both namings give one name", .record = FIRST, .work = "W1;garbage 0 mkv v3:1;",
-     .replicas = SAME " -", .file = SAME, .outcome = KEPT},
-    {"the first is marked as unlinked", .record = UNLINKED, .replicas = BOTH, .marks = "204 -",
-     .outcome = REMOVED},
-    {"the second is marked", .record = UNLINKED, .replicas = BOTH, .marks = "- 204",
-     .outcome = REMOVED},
-    {"none can be marked", .record = UNLINKED, .replicas = BOTH, .marks = "501 501",
-     .outcome = REMOVED},
-    {"a mark times out", .record = UNLINKED, .replicas = BOTH, .marks = "- 501", .outcome = KEPT},
-    {"the marks fail", .record = UNLINKED, .replicas = BOTH, .marks = "500 404", .outcome = KEPT},
-    {"the marks cannot be sent", .record = UNLINKED, .replicas = BOTH, .failing_request = 2,
+    {.name = "one is down",
+     .state_before_head = VOLUME_DOWN,
+     .replica_responses = SAME_MD5,
+     .file_response = SAME_MD5,
      .outcome = KEPT},
-    {"WebDAV gets no mark", .record = UNLINKED, .webdav = 1, .replicas = BOTH, .marks = "204",
+    {.name = "a full disk counts",
+     .state_before_head = VOLUME_FULL,
+     .state_after_head = VOLUME_FULL,
+     .replica_responses = BOTH_MATCH,
      .outcome = REMOVED},
-    {"a file that is taken back is marked", .record = UNLINKED, .replicas = "- -", .file = SAME,
-     .marks = "204", .outcome = TAKEN_BACK, .suspect = true},
+    {.name = "a disk is claimed after the HEAD",
+     .state_before_head = VOLUME_READ_ONLY,
+     .replica_responses = BOTH_MATCH,
+     .file_response = SAME_MD5,
+     .outcome = KEPT},
+    {.name = "a claim is lost after the HEAD",
+     .state_after_head = VOLUME_READ_ONLY,
+     .replica_responses = BOTH_MATCH,
+     .file_response = SAME_MD5,
+     .outcome = KEPT},
+    {.name = "an unclaimed disk makes the object readable",
+     .state_before_head = VOLUME_READ_ONLY,
+     .replica_responses = SAME_MD5 " -",
+     .file_response = SAME_MD5,
+     .outcome = KEPT},
+    {.name = "the file is gone",
+     .replica_responses = SAME_MD5 " -",
+     .file_response = "404",
+     .outcome = REMOVED},
+    {.name = "the file is gone, and the rest unknown",
+     .replica_responses = "- -",
+     .file_response = "404",
+     .outcome = REMOVED},
+    {.name = "the file differs",
+     .replica_responses = SAME_MD5 " -",
+     .file_response = OTHER_MD5,
+     .outcome = KEPT},
+    {.name = "the file cannot be checked",
+     .replica_responses = SAME_MD5 " -",
+     .failing_batch = 2,
+     .outcome = KEPT},
+    {.name = "only the file responds",
+     .replica_responses = "- -",
+     .file_response = SAME_MD5,
+     .outcome = TAKEN_BACK,
+     .ends_suspect = true},
+    {.name = "the last file differs",
+     .replica_responses = "404 404",
+     .file_response = OTHER_MD5,
+     .outcome = KEPT,
+     .ends_suspect = true},
+    {.name = "the last file is short",
+     .replica_responses = "404 404",
+     .file_response = "200/99",
+     .outcome = KEPT,
+     .ends_suspect = true},
+    {.name = "the last file times out",
+     .replica_responses = "404 404",
+     .file_response = "-",
+     .outcome = KEPT,
+     .ends_suspect = true},
+    {.name = "the last file lacks an MD5",
+     .replica_responses = "404 404",
+     .file_response = "200",
+     .outcome = TAKEN_BACK,
+     .ends_suspect = true},
+    {.name = "it has a reused name, but is listed",
+     .record = GENERATION_0_NO_MD5,
+     .work = "W1;garbage 0 larder v3:1;",
+     .replica_responses = "404 404",
+     .file_response = "200",
+     .outcome = TAKEN_BACK,
+     .ends_suspect = true},
+    {.name = "a slow replica may return",
+     .is_given_up = true,
+     .replica_responses = "- 404",
+     .file_response = "200/100",
+     .outcome = KEPT,
+     .ends_suspect = true},
+    {.name = "an offline replica may return",
+     .state_before_head = VOLUME_DOWN,
+     .replica_responses = "404",
+     .file_response = "200",
+     .outcome = KEPT,
+     .ends_suspect = true},
+    {.name = "a lost replica will not return",
+     .state_before_head = VOLUME_LOST,
+     .is_given_up = true,
+     .replica_responses = "404",
+     .file_response = "200",
+     .outcome = TAKEN_BACK,
+     .ends_suspect = true},
+    {.name = "a corrupt replica will not return",
+     .work = SURPLUS "corrupt 1;",
+     .replica_responses = "- 404",
+     .file_response = "200",
+     .outcome = TAKEN_BACK,
+     .ends_suspect = true},
+    {.name = "another name needs only one replica",
+     OTHER_NAME,
+     .replica_responses = SAME_MD5 " -",
+     .outcome = REMOVED},
+    {.name = "another name needs a claimed replica",
+     OTHER_NAME,
+     .state_before_head = VOLUME_READ_ONLY,
+     .replica_responses = SAME_MD5 " -",
+     .file_response = SAME_MD5,
+     .outcome = KEPT},
+    {.name = "another name cannot be taken back",
+     OTHER_NAME,
+     .replica_responses = "- -",
+     .file_response = SAME_MD5,
+     .outcome = KEPT},
+    {.name = "both namings give one name",
+     .record = GENERATION_0,
+     .work = "W1;garbage 0 mkv v3:1;",
+     .replica_responses = SAME_MD5 " -",
+     .file_response = SAME_MD5,
+     .outcome = KEPT},
+    {.name = "the first is marked as unlinked",
+     .record = UNLINKED,
+     .replica_responses = BOTH_MATCH,
+     .unlink_responses = "204 -",
+     .outcome = REMOVED},
+    {.name = "the second is marked",
+     .record = UNLINKED,
+     .replica_responses = BOTH_MATCH,
+     .unlink_responses = "- 204",
+     .outcome = REMOVED},
+    {.name = "none can be marked",
+     .record = UNLINKED,
+     .replica_responses = BOTH_MATCH,
+     .unlink_responses = "501 501",
+     .outcome = REMOVED},
+    {.name = "a mark times out",
+     .record = UNLINKED,
+     .replica_responses = BOTH_MATCH,
+     .unlink_responses = "- 501",
+     .outcome = KEPT},
+    {.name = "the marks fail",
+     .record = UNLINKED,
+     .replica_responses = BOTH_MATCH,
+     .unlink_responses = "500 404",
+     .outcome = KEPT},
+    {.name = "the marks cannot be sent",
+     .record = UNLINKED,
+     .replica_responses = BOTH_MATCH,
+     .failing_batch = 2,
+     .outcome = KEPT},
+    {.name = "WebDAV gets no mark",
+     .record = UNLINKED,
+     .first_is_webdav = true,
+     .replica_responses = BOTH_MATCH,
+     .unlink_responses = "204",
+     .outcome = REMOVED},
+    {.name = "a file that is taken back is marked",
+     .record = UNLINKED,
+     .replica_responses = "- -",
+     .file_response = SAME_MD5,
+     .unlink_responses = "204",
+     .outcome = TAKEN_BACK,
+     .ends_suspect = true},
 };
 
 /* Checks that the trace has `request`, and responds to that batch. */
 static void respond(const char *name, const char *request, const char *responses)
 {
-    if (!responses)
-        return;
     ck_assert_msg(strstr(trace, request), "%s: %s", name, trace);
     trace[0] = 0;
     volumes_answer(responses);
 }
 
-static void play(const struct surplus_case *row)
+START_TEST(the_responses_decide_what_becomes_of_a_surplus_file)
 {
+    const struct surplus_case *row = &cases[_i];
     static const struct meta meta = {.stored_size = 100}; /* The rows' lengths refer to this. */
     if (row->key)
         ck_assert(!key_from_bytes(&fake_key, row->key, strlen(row->key)));
-    if (row->webdav)
-        fake_volumes[row->webdav - 1].kind = VOLUME_WEBDAV;
-    questions.fail_at = row->failing_request;
+    if (row->first_is_webdav)
+        fake_volumes[0].kind = VOLUME_WEBDAV;
+    questions.fail_at = row->failing_batch;
     fake_volumes[0].discounted = row->is_given_up;
-    fake_volumes[0].state = row->before ? row->before : VOLUME_UP;
-    purge(row->record ? row->record : LIVE, row->work ? row->work : SURPLUS, true);
-    fake_index.meta = &meta;
-    fake_volumes[0].state = row->after ? row->after : VOLUME_UP;
-    respond(row->name, rec.generation ? "v2:1@7)" : "v2:1@0)", row->replicas);
-    respond(row->name, strstr(fake_index.work, "mkv") ? "HEAD(v3:1@0mkv)" : "HEAD(v3:1@",
-            row->file);
-    respond(row->name, "UNLINK(", row->marks);
-    finish_and_expect(row->name, row->outcome);
-    ck_assert_msg(rec.suspect == row->suspect && rec.since == (row->suspect ? WALL_MS : 0),
-                  "%s: the suspicion is wrong", row->name);
-}
+    fake_volumes[0].state = row->state_before_head ? row->state_before_head : VOLUME_UP;
+    const char *record = row->record ? row->record : LIVE;
+    const char *work = row->work ? row->work : SURPLUS;
 
-START_TEST(the_responses_decide_what_becomes_of_a_surplus_file)
-{
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        setup();
-        play(&cases[i]);
-        teardown();
-    }
+    start_purge(record, work, IN_BACKGROUND);
+    fake_index.meta = &meta;
+    fake_volumes[0].state = row->state_after_head ? row->state_after_head : VOLUME_UP;
+
+    /* The HEADs of the replicas end with that for v2, which is always up. */
+    const char *last_replica_head = rec.generation ? "v2:1@7)" : "v2:1@0)";
+    const char *file_head = strstr(fake_index.work, "mkv") ? "HEAD(v3:1@0mkv)" : "HEAD(v3:1@";
+    respond(row->name, last_replica_head, row->replica_responses);
+    if (row->file_response)
+        respond(row->name, file_head, row->file_response);
+    if (row->unlink_responses)
+        respond(row->name, "UNLINK(", row->unlink_responses);
+
+    finish_and_expect(row->name, row->outcome);
+    ck_row(rec.suspect == row->ends_suspect);
+    ck_row(rec.since == (row->ends_suspect ? WALL_MS : 0)); /* The time at which it was flagged. */
 }
 END_TEST
 
 START_TEST(each_file_is_judged_separately)
 {
-    purge(LIVE, SURPLUS "garbage 6 larder v1:1;garbage 7 larder v4:1;garbage 7 larder v5:1;", true);
+    start_purge(LIVE, SURPLUS "garbage 6 larder v1:1;garbage 7 larder v4:1;garbage 7 larder v5:1;",
+                IN_BACKGROUND);
+
     /* Both replicas time out. The file on v3 times out and is kept, that on v4 is gone, and that on
      * v5 matches and is taken back. Generation 6 is not current, so its file needs no check. */
     volumes_answer("- -");
-    volumes_answer("- 404 " SAME);
+    volumes_answer("- 404 " SAME_MD5);
     ck_trace("ask:HEAD(v1:1@7,v2:1@7) ask:HEAD(v3:1@7,v4:1@7,v5:1@7) ask:DELETE(v4:1@7,v1:1@6) ");
     volumes_all_answer("204");
-    ck_assert(rec.location_count == 3 && record_has_file(&rec, replica_at("v5:1")));
+
+    ck_assert(rec.location_count == 3);
+    ck_assert(record_has_file(&rec, replica_at("v5:1")));
     ck_assert_uint_eq(rec.garbage.count, 1);
 }
 END_TEST
 
 START_TEST(a_replica_does_not_protect_another_name_on_its_disk)
 {
-    ck_assert(!key_from_bytes(&fake_key, "/????", 5));
-    purge(FIRST, "W1;garbage 0 mkv v1:1;", true);
-    volumes_answer(BOTH);
+    ck_assert(!key_from_bytes(&fake_key, "/????", strlen("/????")));
+
+    start_purge(GENERATION_0, "W1;garbage 0 mkv v1:1;", IN_BACKGROUND);
+
+    volumes_answer(BOTH_MATCH);
     ck_trace("ask:HEAD(v1:1@0,v2:1@0) ask:DELETE(v1:1@0mkv) ");
     volumes_answer("204");
 }
@@ -237,40 +399,57 @@ END_TEST
 
 START_TEST(a_request_of_a_client_leaves_the_file_to_the_janitor)
 {
-    purge(LIVE, SURPLUS, false);
+    start_purge(LIVE, SURPLUS, FOR_CLIENT);
+
     finish_and_expect("a client's request", KEPT);
 }
 END_TEST
 
-/* The record lists v3:1 both as a replica and as garbage. The file stays a replica, whether the
- * second HEAD finds it or not. */
-START_TEST(a_replica_on_the_garbage_list_is_not_removed)
+/* In this test and the next, the record lists v3:1 both as a replica and as garbage. */
+START_TEST(a_replica_on_the_garbage_list_stays_a_replica)
 {
-    purge(LIVE ",v3:1", SURPLUS, true);
-    volumes_all_answer("200");
-    volumes_answer(_i ? "404" : "200");
+    start_purge(LIVE ",v3:1", SURPLUS, IN_BACKGROUND);
+
+    volumes_all_answer("200"); /* The HEADs of the replicas. */
+    volumes_answer("200");     /* The HEAD of the garbage file. */
+
     finish_and_expect("a listed replica", TAKEN_BACK);
 }
 END_TEST
 
+START_TEST(a_replica_on_the_garbage_list_stays_even_if_the_second_head_misses_it)
+{
+    start_purge(LIVE ",v3:1", SURPLUS, IN_BACKGROUND);
+
+    volumes_all_answer("200"); /* The HEADs of the replicas. */
+    volumes_answer("404");     /* The HEAD of the garbage file. */
+
+    finish_and_expect("a listed replica", TAKEN_BACK);
+}
+END_TEST
+
+/* memory_sweep() calls this with k = 1, 2 and so on, and the k-th allocation fails. */
 static void play_without_memory(unsigned k)
 {
     setup();
-    index_holds(LIVE, SURPLUS);
-    ck_assert_int_eq(read_index(&rec, true), ST_OK);
+    load_record(LIVE, SURPLUS);
+
     memory_arm(k);
-    enum status st = purge_start(&fake_worker, "test", &fake_key, &rec, true, ended, NULL);
+    enum status st = try_to_start_purge(IN_BACKGROUND);
     /* Both replicas are missing, so the surplus file is the last one, and must never be deleted. */
-    while (questions.pending)
-        volumes_all_answer(questions.items == 1 ? SAME : "404");
-    memory.left = 0;
-    ck_assert_uint_eq(ends, !st);
+    while (questions.pending) {
+        bool is_for_surplus_file = questions.items == 1;
+        volumes_all_answer(is_for_surplus_file ? SAME_MD5 : "404");
+    }
+    memory.left = 0; /* Allocations succeed again. */
+
+    ck_assert_uint_eq(ends, st == ST_OK ? 1 : 0);
     ck_assert_ptr_null(strstr(trace, "DELETE(v"));
-    ck_assert_uint_eq(rec.garbage.count + rec.location_count, 3);
+    ck_assert_uint_eq(rec.garbage.count + rec.location_count, 3); /* No file is forgotten. */
     record_free(&rec);
 }
 
-START_TEST(memory_may_run_out_anywhere)
+START_TEST(a_failed_allocation_never_deletes_the_last_file)
 {
     memory_sweep(play_without_memory);
 }
@@ -278,12 +457,14 @@ END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{the_responses_decide_what_becomes_of_a_surplus_file, 1},
-                                   {each_file_is_judged_separately, 1},
-                                   {a_replica_does_not_protect_another_name_on_its_disk, 1},
-                                   {a_request_of_a_client_leaves_the_file_to_the_janitor, 1},
-                                   {a_replica_on_the_garbage_list_is_not_removed, 2},
-                                   {memory_may_run_out_anywhere, 1},
-                                   {NULL, 0}};
+    const struct played tests[] = {
+        {the_responses_decide_what_becomes_of_a_surplus_file, ROW_COUNT(cases)},
+        {each_file_is_judged_separately, 1},
+        {a_replica_does_not_protect_another_name_on_its_disk, 1},
+        {a_request_of_a_client_leaves_the_file_to_the_janitor, 1},
+        {a_replica_on_the_garbage_list_stays_a_replica, 1},
+        {a_replica_on_the_garbage_list_stays_even_if_the_second_head_misses_it, 1},
+        {a_failed_allocation_never_deletes_the_last_file, 1},
+        {NULL, 0}};
     return play_all("master_surplus", tests, setup, teardown);
 }

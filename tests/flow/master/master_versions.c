@@ -1,5 +1,5 @@
 /*
- * Edits in a bucket with versioning: refusals, races, and failures at every step.
+ * Tests edits in a bucket with versioning: refusals, races, and failures at every step.
  *
  * An edit is one change of a key: a PUT, a DELETE, or an UNLINK, which hides an object. The newest
  * version is stored under the key itself, unless it is a delete marker. All other versions and
@@ -8,43 +8,67 @@
  *
  * run() performs a complete edit of the key "/k". start() only begins it, finish_commit() completes
  * one commit, and finish() completes the rest. `world` has the bucket's settings, the result of any
- * check of an object lock (`lock`), and the outcome of the last edit.
+ * check of an object lock (`lock`), and the outcome of the last edit. An edit holds the key's lock,
+ * which has nothing to do with an object lock. The clock starts in 1970, and stands still unless
+ * something waits.
  */
 #include "common/http/http_source.h"
 #include "master/index/clock.h"
 #include "master/objects/delete_batch.h"
 #include "master/objects/versions/history.h"
 #include "tests/flow/master/versions_fixture.h"
+#include "tests/unit/rows.h"
 
-static const struct edit_operation plain;
-static const struct version_id null_id = {VERSION_NULL, 0};
+static const struct edit_operation no_options;
+static const struct version_id null_id = {.kind = VERSION_NULL};
+static const struct version_id no_version = {.kind = VERSION_NONE}; /* It means the key itself. */
 
 /* Sets the bucket's versioning, and runs an edit that must succeed. Returns the ID of the version
  * or delete marker that the edit has added. */
-static struct version_id add(const struct edit_flow *flow, enum versioning versioning)
+static struct version_id set_versioning_and_run(const struct edit_flow *flow,
+                                                enum versioning versioning)
 {
     world.settings.versioning = versioning;
-    ck_assert_int_eq(run(flow, plain), ST_OK);
+    ck_assert_int_eq(run(flow, no_options), ST_OK);
     return world.result.id;
 }
 
-/* Deletes one version for good. A background job passes what it has `seen`, and the edit fails with
- * ST_CONDITION if that is no longer true. */
-static enum status destroy(struct version_id id, const struct version_seen *seen)
+/* This and add_delete_marker() enable versioning, and leave it enabled. */
+static struct version_id put_version(void)
+{
+    return set_versioning_and_run(&put_flow, VERSIONING_ENABLED);
+}
+
+static struct version_id add_delete_marker(void)
+{
+    return set_versioning_and_run(&delete_flow, VERSIONING_ENABLED);
+}
+
+/* Deletes one version for good. */
+static enum status destroy(struct version_id id)
+{
+    return run(&delete_flow, (struct edit_operation){.version = id});
+}
+
+/* Deletes a version as a background job does. The edit fails with ST_CONDITION if what the job has
+ * `seen` is no longer true. */
+static enum status destroy_as_job(struct version_id id, const struct version_seen *seen)
 {
     return run(&delete_flow, (struct edit_operation){.version = id, .seen = seen});
 }
 
-static struct key key_for(struct version_id id)
+/* Returns the key under which a version is stored while it is in the history. */
+static struct key history_key(struct version_id id)
 {
     struct key key = fake_key;
-    ck_assert(id.kind == VERSION_NONE || !version_key(&key, &fake_key, id));
+    if (id.kind != VERSION_NONE)
+        ck_assert_int_eq(version_key(&key, &fake_key, id), ST_OK);
     return key;
 }
 
 static bool in_history(struct version_id id)
 {
-    struct key key = key_for(id);
+    struct key key = history_key(id);
     return entry_of("", &key) != NULL;
 }
 
@@ -61,92 +85,118 @@ static bool is_current(struct version_id id)
 START_TEST(only_s3_adds_a_delete_marker_for_a_missing_key)
 {
     world.settings.versioning = VERSIONING_ENABLED;
-    ck_assert_int_eq(run(&delete_flow, (struct edit_operation){.must_exist = true}), ST_NOT_FOUND);
-    ck_assert_int_eq(run(&unlink_flow, (struct edit_operation){.must_exist = true}), ST_NOT_FOUND);
-    ck_assert(in_history(add(&delete_flow, VERSIONING_ENABLED)));
+    const struct edit_operation must_exist = {.must_exist = true};
+
+    ck_assert_int_eq(run(&delete_flow, must_exist), ST_NOT_FOUND);
+    ck_assert_int_eq(run(&unlink_flow, must_exist), ST_NOT_FOUND);
+
+    struct version_id marker = add_delete_marker();
+    ck_assert(in_history(marker));
 }
 END_TEST
 
+/* `protect` is the option --protect. */
 START_TEST(protect_refuses_to_destroy_the_current_object)
 {
     fake_config.protect = true;
-    (void)add(&put_flow, VERSIONING_SUSPENDED);
+    (void)set_versioning_and_run(&put_flow, VERSIONING_SUSPENDED);
     /* While versioning is suspended, a plain DELETE would destroy the null version too. */
-    ck_assert_int_eq(run(&delete_flow, plain), ST_PROTECTED);
-    ck_assert_int_eq(destroy(null_id, NULL), ST_PROTECTED);
+    ck_assert_int_eq(run(&delete_flow, no_options), ST_PROTECTED);
+    ck_assert_int_eq(destroy(null_id), ST_PROTECTED);
 
     /* An UNLINK only hides the object behind a marker, whose removal brings the object back. */
-    struct version_id marker = add(&unlink_flow, VERSIONING_SUSPENDED);
-    ck_assert_int_eq(destroy(marker, NULL), ST_OK);
+    struct version_id marker = set_versioning_and_run(&unlink_flow, VERSIONING_SUSPENDED);
+    ck_assert_int_eq(destroy(marker), ST_OK);
     ck_assert(is_current(null_id));
 
     /* Once the version is no longer current, it may be destroyed. */
-    (void)add(&delete_flow, VERSIONING_ENABLED);
-    ck_assert_int_eq(destroy(null_id, NULL), ST_OK);
+    (void)add_delete_marker();
+    ck_assert_int_eq(destroy(null_id), ST_OK);
 }
 END_TEST
 
 START_TEST(a_locked_version_can_be_hidden_but_not_destroyed)
 {
-    struct version_id id = add(&put_flow, VERSIONING_ENABLED);
+    struct version_id id = put_version();
     world.lock = ST_OBJECT_LOCKED;
-    ck_assert_int_eq(destroy(id, NULL), ST_OBJECT_LOCKED);
-    (void)add(&delete_flow, VERSIONING_ENABLED);
-    ck_assert_int_eq(destroy(id, NULL), ST_OBJECT_LOCKED);
+
+    ck_assert_int_eq(destroy(id), ST_OBJECT_LOCKED);
+
+    (void)add_delete_marker();
+    ck_assert_int_eq(destroy(id), ST_OBJECT_LOCKED);
     ck_assert(in_history(id));
 }
 END_TEST
 
-START_TEST(versions_survive_lost_settings)
+static const struct edit_flow *const delete_and_put[] = {&delete_flow, &put_flow};
+
+START_TEST(an_edit_keeps_a_version_even_if_the_settings_are_lost)
 {
-    struct version_id id = add(&put_flow, VERSIONING_ENABLED);
-    /* The bucket now seems never to have had versioning, but the edit keeps the version. */
-    (void)add(_i ? &put_flow : &delete_flow, VERSIONING_NEVER);
+    const struct edit_flow *flow = delete_and_put[_i];
+    struct version_id id = put_version();
+
+    /* The bucket now seems never to have had versioning. */
+    (void)set_versioning_and_run(flow, VERSIONING_NEVER);
     ck_assert(in_history(id));
 
     /* If the master knows that it lacks the settings, it refuses the edit. */
     world.settings.unknown = true;
-    ck_assert_int_eq(run(_i ? &put_flow : &delete_flow, plain), ST_LAGGING);
+    ck_assert_int_eq(run(flow, no_options), ST_LAGGING);
 }
 END_TEST
 
 START_TEST(a_history_stays_in_order_after_the_settings_are_cleared)
 {
-    (void)add(&put_flow, VERSIONING_ENABLED);
-    struct version_id marker = add(&delete_flow, VERSIONING_ENABLED);
+    (void)put_version();
+    struct version_id marker = add_delete_marker();
 
     /* A number shows that the bucket has had settings, so the PUT searches for versions. It finds
      * the marker, and stores a null version that is newer. */
     world.settings.number = 1;
-    (void)add(&put_flow, VERSIONING_NEVER);
-    ck_assert_int_eq(destroy(marker, &(struct version_seen){marker.generation, .noncurrent = true}),
-                     ST_OK);
-    (void)add(&delete_flow, VERSIONING_NEVER);
+    (void)set_versioning_and_run(&put_flow, VERSIONING_NEVER);
+
+    /* The marker is therefore noncurrent. */
+    const struct version_seen seen = {.generation = marker.generation, .noncurrent = true};
+    ck_assert_int_eq(destroy_as_job(marker, &seen), ST_OK);
+
+    /* A DELETE leaves an entry with the null ID in the history. */
+    (void)set_versioning_and_run(&delete_flow, VERSIONING_NEVER);
     ck_assert(in_history(null_id));
 }
 END_TEST
 
-/* The writes take no time, so the generations run ahead of the clock, as they do in a burst. */
+static const int destroyed_counts[] = {3, 2, 1};
+
 START_TEST(the_id_of_a_destroyed_version_is_not_repeated)
 {
-    struct version_id ids[3];
-    for (size_t i = 0; i < 3; i++)
-        ids[i] = add(&put_flow, VERSIONING_ENABLED);
-    for (int i = 2; i >= _i; i--)
-        ck_assert_int_eq(destroy(ids[i], NULL), ST_OK);
-    /* Another master would know nothing but the index and the time. */
-    ck_assert_uint_gt(loop_wall_ms(), ids[2].generation);
-    ck_assert_uint_gt(add(&put_flow, VERSIONING_ENABLED).generation, ids[2].generation);
+    const int destroyed_count = destroyed_counts[_i];
+    /* The writes take no time, so the generations run ahead of the clock, as they do in a burst. */
+    struct version_id oldest = put_version();
+    struct version_id middle = put_version();
+    struct version_id newest = put_version();
+
+    const struct version_id newest_first[] = {newest, middle, oldest};
+    for (int i = 0; i < destroyed_count; i++)
+        ck_assert_int_eq(destroy(newest_first[i]), ST_OK);
+
+    /* The deletions have waited for the clock to pass the destroyed generation, because another
+     * master would know nothing but the index and the time. */
+    ck_assert_uint_gt(loop_wall_ms(), newest.generation);
+    struct version_id next = put_version();
+    ck_assert_uint_gt(next.generation, newest.generation);
 }
 END_TEST
 
 START_TEST(a_put_reports_its_id_before_it_ends)
 {
     world.settings.versioning = VERSIONING_ENABLED;
-    start(&put_flow, plain);
+
+    start(&put_flow, no_options);
     finish_commit();
     struct version_id early = world.result.id;
-    ck_assert(!world.ended && early.kind == VERSION_OBJECT);
+    ck_assert(!world.ended);
+    ck_assert(early.kind == VERSION_OBJECT);
+
     ck_assert_int_eq(finish(), ST_OK);
     ck_assert(version_id_equal(early, world.result.id));
 }
@@ -158,64 +208,122 @@ START_TEST(a_hidden_object_does_not_become_a_version)
     struct record rec = {.state = KEY_UNLINKED};
     ck_assert_int_eq(record_add_file(&rec, replica_at("v1:1")), ST_OK);
     store_record(&fake_key, &rec);
-    ck_assert(is_current(add(&put_flow, VERSIONING_ENABLED)));
+
+    struct version_id id = put_version();
+
+    ck_assert(is_current(id));
     ck_assert(!in_history(null_id));
     ck_assert_ptr_nonnull(strstr(entry_of(INDEX_WORK, &fake_key), "tombstone 0\n"));
 }
 END_TEST
 
-START_TEST(a_job_acts_only_on_what_it_saw)
+START_TEST(a_job_that_saw_a_noncurrent_version_leaves_a_current_version_alone)
 {
-    /* A job that expects a noncurrent version leaves the current version alone. */
-    struct version_id old = add(&put_flow, VERSIONING_ENABLED);
-    struct version_seen seen = {.generation = old.generation, .noncurrent = true};
-    ck_assert_int_eq(destroy(old, &seen), ST_CONDITION);
+    struct version_id id = put_version();
+    const struct version_seen seen = {.generation = id.generation, .noncurrent = true};
 
-    /* It cannot delete the key, or a marker that is not the last version. */
-    struct version_id marker = add(&delete_flow, VERSIONING_ENABLED);
-    const struct version_seen last = {.generation = marker.generation, .alone = true};
-    ck_assert_int_eq(destroy((struct version_id){0}, &seen), ST_CONDITION);
-    ck_assert_int_eq(destroy(marker, &last), ST_CONDITION);
-
-    /* The version must have the time that the job saw. */
-    seen.time_ms = loop_wall_ms() + 1;
-    ck_assert_int_eq(destroy(old, &seen), ST_CONDITION);
-    seen.time_ms--;
-    ck_assert_int_eq(destroy(old, &seen), ST_OK);
-
-    /* A marker is removed only once it is the last version again. */
-    struct version_id newer = add(&put_flow, VERSIONING_ENABLED);
-    ck_assert_int_eq(destroy(marker, &last), ST_CONDITION);
-    ck_assert_int_eq(destroy(newer, NULL), ST_OK);
-    ck_assert_int_eq(destroy(marker, &last), ST_OK);
+    ck_assert_int_eq(destroy_as_job(id, &seen), ST_CONDITION);
 }
 END_TEST
 
-START_TEST(conditions_apply_to_the_named_version)
+START_TEST(a_job_cannot_delete_a_key_whose_version_has_been_hidden)
 {
-    struct edit_operation op = {.version = add(&put_flow, VERSIONING_ENABLED), .match = "\"x\""};
-    struct version_id marker = add(&delete_flow, VERSIONING_ENABLED);
-    ck_assert_int_eq(run(&delete_flow, op), ST_CONDITION);
-    ck_assert_int_eq(run(&delete_flow, (struct edit_operation){.version = marker, .match = "*"}),
-                     ST_CONDITION);
-    op.match = "\"" FAKE_MD5 "\"";
-    ck_assert_int_eq(run(&delete_flow, op), ST_OK);
+    struct version_id id = put_version();
+    const struct version_seen seen = {.generation = id.generation, .noncurrent = true};
+    (void)add_delete_marker();
+
+    ck_assert_int_eq(destroy_as_job(no_version, &seen), ST_CONDITION);
 }
 END_TEST
 
-/* During the PUT, versioning is suspended (run 0), or a default retention is added (run 1) or
- * changed (run 2). */
-START_TEST(a_put_fails_if_the_settings_change)
+START_TEST(a_job_destroys_a_version_only_if_it_has_the_time_that_the_job_saw)
 {
-    char lock[] = "3 days", earlier_lock[] = "2 days";
-    struct version_id id = add(&put_flow, VERSIONING_ENABLED);
+    struct version_id id = put_version();
+    const uint64_t written_ms = loop_wall_ms();
+    (void)add_delete_marker();
+    struct version_seen seen = {.generation = id.generation, .noncurrent = true};
+
+    seen.time_ms = written_ms + 1;
+    ck_assert_int_eq(destroy_as_job(id, &seen), ST_CONDITION);
+
+    seen.time_ms = written_ms;
+    ck_assert_int_eq(destroy_as_job(id, &seen), ST_OK);
+}
+END_TEST
+
+START_TEST(a_job_that_saw_a_lone_marker_removes_it_only_while_it_is_alone)
+{
+    struct version_id older = put_version();
+    struct version_id marker = add_delete_marker();
+    const struct version_seen seen_alone = {.generation = marker.generation, .alone = true};
+
+    /* The key has an older version. */
+    ck_assert_int_eq(destroy_as_job(marker, &seen_alone), ST_CONDITION);
+    ck_assert_int_eq(destroy(older), ST_OK);
+
+    /* The key has a newer version. */
+    struct version_id newer = put_version();
+    ck_assert_int_eq(destroy_as_job(marker, &seen_alone), ST_CONDITION);
+    ck_assert_int_eq(destroy(newer), ST_OK);
+
+    ck_assert_int_eq(destroy_as_job(marker, &seen_alone), ST_OK);
+}
+END_TEST
+
+static enum status destroy_if_match(struct version_id id, const char *etag)
+{
+    return run(&delete_flow, (struct edit_operation){.version = id, .match = etag});
+}
+
+START_TEST(if_match_applies_to_the_named_version)
+{
+    struct version_id id = put_version(); /* Its ETag is FAKE_MD5. */
+    struct version_id marker = add_delete_marker();
+
+    ck_assert_int_eq(destroy_if_match(id, "\"x\""), ST_CONDITION);
+    ck_assert_int_eq(destroy_if_match(marker, "*"), ST_CONDITION); /* A marker has no ETag. */
+    ck_assert_int_eq(destroy_if_match(id, "\"" FAKE_MD5 "\""), ST_OK);
+}
+END_TEST
+
+START_TEST(a_put_fails_if_versioning_is_suspended_meanwhile)
+{
+    struct version_id id = put_version();
     time_passes(CLOCK_UNSET_MS); /* A retention needs a clock that shows 2000 or later. */
-    world.settings.text[SETTING_OBJECT_LOCK] = _i == 2 ? earlier_lock : NULL;
-    start(&put_flow, plain);
-    if (_i)
-        world.settings.text[SETTING_OBJECT_LOCK] = lock;
-    else
-        world.settings.versioning = VERSIONING_SUSPENDED;
+
+    start(&put_flow, no_options);
+    world.settings.versioning = VERSIONING_SUSPENDED;
+
+    ck_assert_int_eq(finish(), ST_BUSY);
+    ck_assert(is_current(id));
+}
+END_TEST
+
+START_TEST(a_put_fails_if_a_default_retention_is_added_meanwhile)
+{
+    struct version_id id = put_version();
+    time_passes(CLOCK_UNSET_MS); /* A retention needs a clock that shows 2000 or later. */
+    char retention[] = "3 days";
+
+    start(&put_flow, no_options);
+    world.settings.text[SETTING_OBJECT_LOCK] = retention;
+
+    ck_assert_int_eq(finish(), ST_BUSY);
+    ck_assert(is_current(id));
+}
+END_TEST
+
+START_TEST(a_put_fails_if_the_default_retention_changes_meanwhile)
+{
+    struct version_id id = put_version();
+    time_passes(CLOCK_UNSET_MS); /* A retention needs a clock that shows 2000 or later. */
+    char old_retention[] = "2 days";
+    char new_retention[] = "3 days";
+    world.settings.text[SETTING_OBJECT_LOCK] = old_retention;
+
+    start(&put_flow, no_options);
+    world.settings.text[SETTING_OBJECT_LOCK] = new_retention;
+
     ck_assert_int_eq(finish(), ST_BUSY);
     ck_assert(is_current(id));
 }
@@ -227,7 +335,8 @@ START_TEST(only_an_import_skips_the_default_retention)
     char lock[] = "on";
     world.settings.versioning = VERSIONING_ENABLED;
     world.settings.text[SETTING_OBJECT_LOCK] = lock;
-    ck_assert_int_eq(run(&put_flow, plain), ST_CLOCK_UNSET);
+
+    ck_assert_int_eq(run(&put_flow, no_options), ST_CLOCK_UNSET);
     ck_assert_int_eq(run(&put_flow, (struct edit_operation){.is_import = true}), ST_OK);
 }
 END_TEST
@@ -236,8 +345,11 @@ END_TEST
 START_TEST(a_version_is_dated_by_the_later_clock)
 {
     uint64_t time_ms = 0;
-    clock_start(&fake_master, (struct clock_reading){CLOCK_UNSET_MS, CLOCK_UNSET_MS});
+    clock_start(&fake_master,
+                (struct clock_reading){.trusted_ms = CLOCK_UNSET_MS, .system_ms = CLOCK_UNSET_MS});
+
     ck_assert_int_eq(run(&put_flow, (struct edit_operation){.time_ms = &time_ms}), ST_OK);
+
     ck_assert_uint_ge(time_ms, CLOCK_UNSET_MS);
     memset(&fake_master.clock, 0, sizeof fake_master.clock);
 }
@@ -245,70 +357,84 @@ END_TEST
 
 START_TEST(ids_rise_after_the_clock_is_set_back)
 {
-    fake_now += 600000;
-    struct version_id ahead = add(&put_flow, VERSIONING_ENABLED);
-    fake_now -= 600000;
-    struct version_id deleted = add(&put_flow, VERSIONING_ENABLED);
+    const uint64_t ten_minutes_ms = 600000;
+    fake_now += ten_minutes_ms;
+    struct version_id ahead = put_version();
+
+    fake_now -= ten_minutes_ms;
+    struct version_id deleted = put_version();
     ck_assert_uint_gt(deleted.generation, ahead.generation);
+
     /* The next write could get this generation again, so the deletion has to wait. */
     ck_assert(history_could_repeat(deleted.generation, loop_wall_ms()));
-    ck_assert_int_eq(destroy(deleted, NULL), ST_OK);
-    ck_assert_uint_gt(add(&put_flow, VERSIONING_ENABLED).generation, deleted.generation);
+    ck_assert_int_eq(destroy(deleted), ST_OK);
+    struct version_id next = put_version();
+    ck_assert_uint_gt(next.generation, deleted.generation);
 }
 END_TEST
 
-START_TEST(protect_allows_what_leaves_the_current_version)
+START_TEST(protect_allows_edits_that_keep_the_current_version)
 {
     fake_config.protect = true;
-    struct version_id old = add(&put_flow, VERSIONING_ENABLED);
-    struct version_id current = add(&put_flow, VERSIONING_ENABLED);
+    struct version_id old = put_version();
+    struct version_id current = put_version();
+
     /* An UNLINK cannot name a version. */
     ck_assert_int_eq(run(&unlink_flow, (struct edit_operation){.version = old}), ST_BAD_REQUEST);
-    ck_assert_int_eq(destroy(old, NULL), ST_OK);
-    ck_assert_int_eq(destroy(current, NULL), ST_PROTECTED);
-    (void)add(&delete_flow, VERSIONING_SUSPENDED);
+
+    ck_assert_int_eq(destroy(old), ST_OK);
+    ck_assert_int_eq(destroy(current), ST_PROTECTED);
+
+    /* A plain DELETE is allowed, because it only moves this version into the history. */
+    (void)set_versioning_and_run(&delete_flow, VERSIONING_SUSPENDED);
     ck_assert(in_history(current));
 }
 END_TEST
 
 /* Deletes a version as a batch does, which holds the key's lock for several deletes at once. Such
  * an edit fails with ST_CONFLICT if it might change the key's own record. */
-static enum status destroy_sharing(struct version_id id)
+static enum status destroy_with_shared_lock(struct version_id id)
 {
     return run(&delete_flow, (struct edit_operation){.version = id, .shares_lock = true});
 }
 
-START_TEST(only_noncurrent_versions_share_the_lock)
+START_TEST(only_deletes_of_noncurrent_versions_share_the_keys_lock)
 {
-    struct record rec;
-    (void)add(&put_flow, VERSIONING_SUSPENDED);
-    struct version_id old = add(&put_flow, VERSIONING_ENABLED);
-    struct version_id current = add(&put_flow, VERSIONING_ENABLED);
+    (void)set_versioning_and_run(&put_flow, VERSIONING_SUSPENDED);
+    struct version_id old = put_version();
+    struct version_id current = put_version();
 
-    ck_assert_int_eq(destroy_sharing(old), ST_CONFLICT); /* The key has garbage. */
+    /* The lock is not shared while the key has garbage (files to remove). Every fake upload leaves
+     * some. */
+    ck_assert_int_eq(destroy_with_shared_lock(old), ST_CONFLICT);
+
     /* index_get() omits the garbage, so storing its result clears the garbage. */
+    struct record rec;
     ck_assert_int_eq(index_get(NULL, &fake_key, &rec), ST_OK);
     store_record(&fake_key, &rec);
 
     /* A deletion of the key, the null version or the current version cannot share the lock. */
-    ck_assert_int_eq(destroy_sharing(plain.version), ST_CONFLICT);
-    ck_assert_int_eq(destroy_sharing(null_id), ST_CONFLICT);
-    ck_assert_int_eq(destroy_sharing(current), ST_CONFLICT);
+    ck_assert_int_eq(destroy_with_shared_lock(no_version), ST_CONFLICT);
+    ck_assert_int_eq(destroy_with_shared_lock(null_id), ST_CONFLICT);
+    ck_assert_int_eq(destroy_with_shared_lock(current), ST_CONFLICT);
 
     /* A deletion that shares the key's lock still honours an object lock. */
     world.lock = ST_OBJECT_LOCKED;
-    ck_assert_int_eq(destroy_sharing(old), ST_OBJECT_LOCKED);
+    ck_assert_int_eq(destroy_with_shared_lock(old), ST_OBJECT_LOCKED);
     world.lock = ST_OK;
-    ck_assert_int_eq(destroy_sharing(old), ST_OK);
-    ck_assert(is_current(current) && !in_history(old));
+    ck_assert_int_eq(destroy_with_shared_lock(old), ST_OK);
+    ck_assert(is_current(current));
+    ck_assert(!in_history(old));
 }
 END_TEST
 
-/* Traces whether a delete shares the lock, and ends it at once with an arbitrary error. The version
- * 9 is the newest, so it declines to share the lock. */
+enum { NEWEST = 9 }; /* The generation of the newest version in the batches below. */
+
+/* Traces whether a delete shares the lock, and ends it at once with an arbitrary error. The newest
+ * version declines to share the lock. */
 static enum status submit_item(void *arg UNUSED, const struct edit_operation *op)
 {
-    if (op->shares_lock && op->version.generation == 9)
+    if (op->shares_lock && op->version.generation == NEWEST)
         return ST_CONFLICT;
     note(op->shares_lock ? "shared" : "alone");
     return ST_OBJECT_LOCKED;
@@ -330,25 +456,42 @@ START_TEST(deletes_that_depend_on_each_other_run_in_order)
 {
     static const struct row {
         const char *name;
-        struct version_id first, second;
+        struct version_id first,
+            second; /* The versions to delete, each as a kind and a generation. */
         bool protect;
         const char *trace; /* How each delete ran, followed by its generation. */
     } rows[] = {
-        {"two versions", {VERSION_OBJECT, 2}, {VERSION_OBJECT, 1}, true, "shared 2 shared 1 "},
-        {"the same version", {VERSION_OBJECT, 2}, {VERSION_OBJECT, 2}, false, "alone 2 alone 2 "},
-        {"the key first", {VERSION_NONE, 0}, {VERSION_OBJECT, 1}, false, "alone 0 alone 1 "},
-        {"the key last", {VERSION_OBJECT, 1}, {VERSION_NONE, 0}, false, "alone 1 alone 0 "},
-        {"a marker", {VERSION_MARKER, 9}, {VERSION_OBJECT, 1}, false, "shared 1 alone 9 "},
-        {"a marker and --protect",
-         {VERSION_MARKER, 9},
-         {VERSION_OBJECT, 1},
-         true,
-         "alone 9 alone 1 "},
+        {.name = "two versions",
+         .first = {VERSION_OBJECT, 2},
+         .second = {VERSION_OBJECT, 1},
+         .protect = true,
+         .trace = "shared 2 shared 1 "},
+        {.name = "the same version",
+         .first = {VERSION_OBJECT, 2},
+         .second = {VERSION_OBJECT, 2},
+         .trace = "alone 2 alone 2 "},
+        {.name = "the key first",
+         .first = {VERSION_NONE, 0},
+         .second = {VERSION_OBJECT, 1},
+         .trace = "alone 0 alone 1 "},
+        {.name = "the key last",
+         .first = {VERSION_OBJECT, 1},
+         .second = {VERSION_NONE, 0},
+         .trace = "alone 1 alone 0 "},
+        {.name = "a marker",
+         .first = {VERSION_MARKER, NEWEST},
+         .second = {VERSION_OBJECT, 1},
+         .trace = "shared 1 alone 9 "},
+        {.name = "a marker and --protect",
+         .first = {VERSION_MARKER, NEWEST},
+         .second = {VERSION_OBJECT, 1},
+         .protect = true,
+         .trace = "alone 9 alone 1 "},
     };
 
-    for (const struct row *row = rows; row < rows + sizeof rows / sizeof *rows; row++) {
-        struct batch_item items[] = {{.op = {"test", .version = row->first}},
-                                     {.op = {"test", .version = row->second}}};
+    FOR_EACH (row, rows) {
+        struct batch_item items[] = {{.op = {.request_id = "test", .version = row->first}},
+                                     {.op = {.request_id = "test", .version = row->second}}};
         struct delete_batch batch = {.worker = &fake_worker,
                                      .key = &fake_key,
                                      .items = items,
@@ -362,7 +505,9 @@ START_TEST(deletes_that_depend_on_each_other_run_in_order)
 
         delete_batch_start_eager(&batch);
         loop_turns();
-        ck_assert_msg(world.ended && !strcmp(trace, row->trace), "%s: %s", row->name, trace);
+
+        ck_row(world.ended);
+        ck_assert_msg(strcmp(trace, row->trace) == 0, "%s: %s", row->name, trace);
     }
 }
 END_TEST
@@ -370,35 +515,43 @@ END_TEST
 START_TEST(a_moved_version_keeps_its_repair_state)
 {
     struct record rec;
-    struct key key = key_for(add(&put_flow, VERSIONING_ENABLED));
+    struct version_id old = put_version();
+    struct key key = history_key(old);
     ck_assert_int_eq(index_get(NULL, &fake_key, &rec), ST_OK);
-    rec.suspect = rec.under_replicated = true;
+    rec.suspect = true;
+    rec.under_replicated = true;
     rec.bad.corrupt = 2; /* This mask stands for the second replica. */
-    rec.since = 5;
+    rec.since = 5;       /* The time at which it was flagged. */
     store_record(&fake_key, &rec);
 
     /* A new version moves the old version into the history, with its flags and its MD5. */
-    (void)add(&put_flow, VERSIONING_ENABLED);
+    (void)put_version();
     ck_assert_int_eq(index_get_all(NULL, &key, &rec), ST_OK);
-    ck_assert(rec.suspect && rec.under_replicated && rec.bad.corrupt == 2 && rec.since == 5);
+    ck_assert(rec.suspect);
+    ck_assert(rec.under_replicated);
+    ck_assert(rec.bad.corrupt == 2);
+    ck_assert(rec.since == 5);
     ck_assert_str_eq(rec.md5, FAKE_MD5);
     record_free(&rec);
 }
 END_TEST
 
-START_TEST(an_edit_waits_for_a_locked_version)
+/* Destroying the newer version must move the old version back to the key, but a background job has
+ * locked the old version. */
+START_TEST(an_edit_waits_a_limited_time_for_a_version_that_it_must_move)
 {
-    struct version_id old = add(&put_flow, VERSIONING_ENABLED);
-    struct version_id newer = add(&put_flow, VERSIONING_ENABLED);
-    struct key key = key_for(old);
-    /* Destroying the newer version must move the old one back to the key, but a background job has
-     * locked the old one. The first attempt times out, and the second gets the lock in time. */
-    ck_assert(keylock_try_background(fake_master.locks, &key));
-    ck_assert_int_eq(destroy(newer, NULL), ST_BUSY);
+    struct version_id old = put_version();
+    struct version_id newer = put_version();
+    struct key old_key = history_key(old);
+    ck_assert(keylock_try_background(fake_master.locks, &old_key));
+
+    ck_assert_int_eq(destroy(newer), ST_BUSY);
+
+    /* A second attempt waits too, and succeeds because the lock is released in time. */
     start(&delete_flow, (struct edit_operation){.version = newer});
     time_passes(1000);
     ck_assert(!world.ended && !world.pending);
-    keylock_release(fake_master.locks, &key);
+    keylock_release(fake_master.locks, &old_key);
     ck_assert_int_eq(finish(), ST_OK);
     ck_assert(is_current(old));
 }
@@ -406,23 +559,26 @@ END_TEST
 
 START_TEST(a_moved_version_is_flagged_if_it_lacks_replicas)
 {
-    struct key key = key_for(add(&put_flow, VERSIONING_ENABLED));
+    struct version_id old = put_version();
+    struct key key = history_key(old);
     fake_config.replicas = 4;
     volumes_are(5);
-    (void)add(&put_flow, VERSIONING_ENABLED);
+
+    (void)put_version();
+
     /* "few 3" flags the version as under-replicated, with three replicas left. */
     ck_assert_ptr_nonnull(strstr(entry_of(INDEX_WORK, &key), "few 3\n"));
 }
 END_TEST
 
-static const struct http_body_sink *sink;
-static void *sink_arg;
+static const struct http_body_sink *body_sink;
+static void *body_sink_arg;
 
 static void read_source(struct http_source *source UNUSED, const struct http_body_sink *to,
                         void *arg)
 {
-    sink = to;
-    sink_arg = arg;
+    body_sink = to;
+    body_sink_arg = arg;
 }
 
 START_TEST(a_stalled_put_notices_a_marker_that_overtook_it)
@@ -432,9 +588,9 @@ START_TEST(a_stalled_put_notices_a_marker_that_overtook_it)
     const struct version_id marker = {VERSION_MARKER, WALL_MS + 5000};
     struct record rec = {
         .state = KEY_LIVE, .generation = marker.generation, .naming = NAMING_MARKER};
-    struct key key = key_for(marker);
+    struct key key = history_key(marker);
 
-    /* The PUT stalls, and releases the key's lock. */
+    /* The PUT gets no body, so it stalls, and releases the key's lock. */
     world.settings.versioning = VERSIONING_ENABLED;
     start(&put_flow, (struct edit_operation){.put = &put});
     finish_commit();
@@ -447,81 +603,132 @@ START_TEST(a_stalled_put_notices_a_marker_that_overtook_it)
     store_record(&key, &rec);
 
     /* The PUT completes with a generation after the marker's, and becomes the current version. */
-    sink->end(sink_arg, ST_OK);
+    body_sink->end(body_sink_arg, ST_OK);
     finish_upload();
     finish_commit();
     upload_ends(ST_OK, "SSS"); /* All three volumes have stored the object. */
     ck_assert_int_eq(finish(), ST_OK);
     ck_assert_uint_gt(world.result.id.generation, marker.generation);
-    ck_assert(is_current(world.result.id) && in_history(marker));
+    ck_assert(is_current(world.result.id));
+    ck_assert(in_history(marker));
 }
 END_TEST
 
+/* The edit that is to fail. Each acts on the newer of two versions, and moves a version into or out
+ * of the history. */
 static enum scenario { OVERWRITE, ADD_MARKER, DESTROY } scenario;
 
-/* Overwrites the newer of two versions, marks it as deleted, or destroys it. The allocation and the
- * commit with these numbers fail, where 0 means none. */
-static void play(unsigned allocation, unsigned commit)
+static enum status run_scenario(struct version_id newer)
+{
+    if (scenario == OVERWRITE)
+        return run(&put_flow, no_options);
+    if (scenario == ADD_MARKER)
+        return run(&delete_flow, no_options);
+    return destroy(newer);
+}
+
+/* The allocation and the commit that fail, counted from 1. If a number is 0, none fails. */
+struct fault {
+    unsigned allocation, commit;
+};
+
+/* Runs the scenario on a new store, and checks that it happens entirely or not at all. */
+static void check_scenario(struct fault fault)
 {
     teardown();
     setup();
-    struct version_id old = add(&put_flow, VERSIONING_ENABLED);
-    struct version_id newer = add(&put_flow, VERSIONING_ENABLED);
-    world.failing_commit = commit;
-    memory_arm(allocation);
-    enum status st = scenario == DESTROY
-                         ? destroy(newer, NULL)
-                         : run(scenario == ADD_MARKER ? &delete_flow : &put_flow, plain);
-    memory.left = 0;
+    struct version_id old = put_version();
+    struct version_id newer = put_version();
 
-    /* An edit cannot succeed without its first commit. It happens entirely or not at all. */
-    ck_assert(st || commit != 1);
-    if (is_current(newer))
-        ck_assert(st && in_history(old) && !in_history(newer));
-    else if (scenario == DESTROY)
-        ck_assert(is_current(old) && !in_history(old) && !in_history(newer));
-    else
-        ck_assert(!st && in_history(old) && in_history(newer));
+    world.failing_commit = fault.commit;
+    memory_arm(fault.allocation);
+    enum status st = run_scenario(newer);
+    memory.left = 0; /* Allocations succeed again. */
+
+    /* An edit cannot succeed without its first commit. */
+    if (fault.commit == 1)
+        ck_assert_int_ne(st, ST_OK);
+
+    bool has_happened = !is_current(newer);
+    if (!has_happened) {
+        ck_assert_int_ne(st, ST_OK);
+        ck_assert(in_history(old));
+        ck_assert(!in_history(newer));
+    } else if (scenario == DESTROY) {
+        ck_assert(is_current(old));
+        ck_assert(!in_history(old));
+        ck_assert(!in_history(newer));
+    } else {
+        ck_assert_int_eq(st, ST_OK);
+        ck_assert(in_history(old));
+        ck_assert(in_history(newer));
+    }
 }
 
-static void play_without_memory(unsigned allocation)
+/* memory_sweep() calls this with 1, 2 and so on, until no allocation fails. */
+static void check_with_failing_allocation(unsigned allocation)
 {
-    play(allocation, 0);
+    check_scenario((struct fault){.allocation = allocation});
 }
 
-START_TEST(a_failure_never_leaves_half_a_move)
+static void check_with_every_fault(enum scenario chosen)
 {
-    scenario = (enum scenario)_i;
-    play(0, 1);
-    play(0, 2);
-    memory_sweep(play_without_memory);
+    scenario = chosen;
+    check_scenario((struct fault){.commit = 1});
+    check_scenario((struct fault){.commit = 2});
+    memory_sweep(check_with_failing_allocation);
+}
+
+START_TEST(an_overwrite_happens_entirely_or_not_at_all)
+{
+    check_with_every_fault(OVERWRITE);
+}
+END_TEST
+
+START_TEST(adding_a_marker_happens_entirely_or_not_at_all)
+{
+    check_with_every_fault(ADD_MARKER);
+}
+END_TEST
+
+START_TEST(destroying_the_current_version_happens_entirely_or_not_at_all)
+{
+    check_with_every_fault(DESTROY);
 }
 END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{only_s3_adds_a_delete_marker_for_a_missing_key, 1},
-                                   {protect_refuses_to_destroy_the_current_object, 1},
-                                   {a_locked_version_can_be_hidden_but_not_destroyed, 1},
-                                   {versions_survive_lost_settings, 2},
-                                   {a_history_stays_in_order_after_the_settings_are_cleared, 1},
-                                   {the_id_of_a_destroyed_version_is_not_repeated, 3},
-                                   {a_put_reports_its_id_before_it_ends, 1},
-                                   {a_hidden_object_does_not_become_a_version, 1},
-                                   {a_job_acts_only_on_what_it_saw, 1},
-                                   {conditions_apply_to_the_named_version, 1},
-                                   {a_put_fails_if_the_settings_change, 3},
-                                   {only_an_import_skips_the_default_retention, 1},
-                                   {a_version_is_dated_by_the_later_clock, 1},
-                                   {ids_rise_after_the_clock_is_set_back, 1},
-                                   {protect_allows_what_leaves_the_current_version, 1},
-                                   {only_noncurrent_versions_share_the_lock, 1},
-                                   {deletes_that_depend_on_each_other_run_in_order, 1},
-                                   {a_moved_version_keeps_its_repair_state, 1},
-                                   {an_edit_waits_for_a_locked_version, 1},
-                                   {a_moved_version_is_flagged_if_it_lacks_replicas, 1},
-                                   {a_stalled_put_notices_a_marker_that_overtook_it, 1},
-                                   {a_failure_never_leaves_half_a_move, 3},
-                                   {NULL, 0}};
+    const struct played tests[] = {
+        {only_s3_adds_a_delete_marker_for_a_missing_key, 1},
+        {protect_refuses_to_destroy_the_current_object, 1},
+        {a_locked_version_can_be_hidden_but_not_destroyed, 1},
+        {an_edit_keeps_a_version_even_if_the_settings_are_lost, ROW_COUNT(delete_and_put)},
+        {a_history_stays_in_order_after_the_settings_are_cleared, 1},
+        {the_id_of_a_destroyed_version_is_not_repeated, ROW_COUNT(destroyed_counts)},
+        {a_put_reports_its_id_before_it_ends, 1},
+        {a_hidden_object_does_not_become_a_version, 1},
+        {a_job_that_saw_a_noncurrent_version_leaves_a_current_version_alone, 1},
+        {a_job_cannot_delete_a_key_whose_version_has_been_hidden, 1},
+        {a_job_destroys_a_version_only_if_it_has_the_time_that_the_job_saw, 1},
+        {a_job_that_saw_a_lone_marker_removes_it_only_while_it_is_alone, 1},
+        {if_match_applies_to_the_named_version, 1},
+        {a_put_fails_if_versioning_is_suspended_meanwhile, 1},
+        {a_put_fails_if_a_default_retention_is_added_meanwhile, 1},
+        {a_put_fails_if_the_default_retention_changes_meanwhile, 1},
+        {only_an_import_skips_the_default_retention, 1},
+        {a_version_is_dated_by_the_later_clock, 1},
+        {ids_rise_after_the_clock_is_set_back, 1},
+        {protect_allows_edits_that_keep_the_current_version, 1},
+        {only_deletes_of_noncurrent_versions_share_the_keys_lock, 1},
+        {deletes_that_depend_on_each_other_run_in_order, 1},
+        {a_moved_version_keeps_its_repair_state, 1},
+        {an_edit_waits_a_limited_time_for_a_version_that_it_must_move, 1},
+        {a_moved_version_is_flagged_if_it_lacks_replicas, 1},
+        {a_stalled_put_notices_a_marker_that_overtook_it, 1},
+        {an_overwrite_happens_entirely_or_not_at_all, 1},
+        {adding_a_marker_happens_entirely_or_not_at_all, 1},
+        {destroying_the_current_version_happens_entirely_or_not_at_all, 1},
+        {NULL, 0}};
     return play_all("master_versions", tests, setup, teardown);
 }

@@ -1,7 +1,7 @@
 /*
- * Runs seeded sequences of edits, and compares the index with a model of the key's versions after
- * each. Some edits lose a commit or an allocation, and must then happen entirely or not at all. The
- * clock often stands still and sometimes goes back.
+ * Tests random, seeded sequences of edits by comparing the index with a model of the key's versions
+ * after each edit. Some edits lose a commit or an allocation, and must then happen entirely or not
+ * at all. The clock often stands still and sometimes goes back.
  *
  * The key's current version is stored under the key itself, and the others under version keys. A
  * generation is a version's number. A naming says whether it is an object or a delete marker, and
@@ -11,8 +11,12 @@
  * volumes.
  */
 #include "tests/flow/master/versions_fixture.h"
+#include "tests/unit/rows.h"
 
-enum { VERSIONS_MAX = 12, STEPS = 400, SEEDS = 30 };
+enum { VERSIONS_MAX = 12, STEPS = 400, STEPS_PER_JANITOR_RUN = 25, SEEDS = 30 };
+enum { NO_EVENT = -1 }; /* The value of world.event if an edit has committed no event. */
+
+static const struct version_id no_version = {.kind = VERSION_NONE};
 
 struct version {
     uint64_t generation;
@@ -35,32 +39,42 @@ static unsigned pick(unsigned count)
     return (unsigned)rand_r(&seed) / 16 % count;
 }
 
+static bool one_in(unsigned count)
+{
+    return pick(count) == 0;
+}
+
 static struct version_id id_of(const struct version *version)
 {
     return version_id_of(version->generation, version->naming);
 }
 
-static void drop(struct versions *versions, size_t i)
+static void remove_version(struct versions *versions, size_t i)
 {
     versions->count--;
     memmove(versions->list + i, versions->list + i + 1,
             (versions->count - i) * sizeof *versions->list);
 }
 
+/* Returns the newest version, or NULL if there is none, or if it is a delete marker. */
 static const struct version *current(const struct versions *versions)
 {
-    const struct version *last = versions->count ? &versions->list[versions->count - 1] : NULL;
-    return last && !naming_is_marker(last->naming) ? last : NULL;
+    if (versions->count == 0)
+        return NULL;
+    const struct version *newest = &versions->list[versions->count - 1];
+    return naming_is_marker(newest->naming) ? NULL : newest;
 }
 
-static bool same(const struct versions *a, const struct versions *b)
+static bool versions_equal(const struct versions *a, const struct versions *b)
 {
-    for (size_t i = 0; i < a->count && a->count == b->count; i++)
+    if (a->count != b->count)
+        return false;
+    for (size_t i = 0; i < a->count; i++)
         if (a->list[i].generation != b->list[i].generation ||
             a->list[i].naming != b->list[i].naming ||
             a->list[i].has_sidecar != b->list[i].has_sidecar)
             return false;
-    return a->count == b->count;
+    return true;
 }
 
 static int by_generation(const void *a, const void *b)
@@ -77,82 +91,129 @@ static bool key_at(size_t i, const char *prefix, struct key *key)
     return !strncmp(name, prefix, skip) && !key_from_bytes(key, name + skip, strlen(name + skip));
 }
 
-/* Checks one version's record, marks its files in `listed`, and returns the version. */
-static struct version read_version(const struct key *key, bool *listed)
+/* What refers to each file in world.files. The extra element is for files that do not exist. */
+struct file_uses {
+    bool is_replica[FILES_MAX + 1];
+    bool is_garbage[FILES_MAX + 1];
+};
+
+/* Returns the version that an internal key names, whose kind is VERSION_NONE for the key itself. */
+static struct version_id id_in_key(const struct key *key)
+{
+    struct key object;
+    return version_key_object(&object, key);
+}
+
+/* Checks one version's record, notes its replicas in `uses`, and returns the version. */
+static struct version read_version(const struct key *key, struct file_uses *uses)
 {
     struct record rec;
-    struct meta meta;
-    struct key other;
     ck_assert_int_eq(index_get(NULL, key, &rec), ST_OK);
+    struct meta meta;
     ck_assert_int_eq(index_get_meta(NULL, key, &rec, NULL, &meta), ST_OK);
-    struct version version = {rec.generation, rec.naming, false};
-    struct version_id id = version_key_object(&other, key);
-    ck_assert(id.kind == VERSION_NONE || version_id_equal(id, id_of(&version)));
+
+    /* A version key names the version that is stored under it. */
+    struct version version = {.generation = rec.generation, .naming = rec.naming};
+    struct version_id id = id_in_key(key);
+    if (id.kind != VERSION_NONE)
+        ck_assert(version_id_equal(id, id_of(&version)));
+
     /* The model does not distinguish the namings that a null object can have. */
     if (naming_is_null(rec.naming) && !naming_is_marker(rec.naming))
         version.naming = NAMING_LARDER;
+
     for (size_t i = 0; i < rec.location_count; i++) {
         size_t file = file_at(key, rec.generation, rec.naming, rec.locations[i]);
         ck_assert_msg(file < world.file_count, "a version has lost a file");
-        listed[file] = true;
+        uses->is_replica[file] = true;
     }
-    ck_assert_int_eq(version_sidecar_key(&other, &fake_key, rec.generation), ST_OK);
-    version.has_sidecar = entry_of("", &other) != NULL;
+
+    struct key sidecar;
+    ck_assert_int_eq(version_sidecar_key(&sidecar, &fake_key, rec.generation), ST_OK);
+    version.has_sidecar = entry_of("", &sidecar) != NULL;
     record_free(&rec);
     return version;
 }
 
-/* No garbage is a replica, and no tombstone covers a version that exists. */
-static void check_work(const struct key *key, const struct versions *found, const bool *replicas,
-                       bool *listed)
+/* Checks that a tombstone at `key` covers no version that exists. */
+static void check_tombstone(const struct key *key, uint64_t tombstone, const struct versions *found)
+{
+    struct version_id id = id_in_key(key);
+    ck_assert(id.kind != VERSION_NULL);
+    for (size_t i = 0; i < found->count; i++) {
+        const struct version *version = &found->list[i];
+        /* A tombstone at the key itself covers the null versions up to its generation. */
+        if (id.kind == VERSION_NONE && naming_is_null(version->naming))
+            ck_assert_uint_gt(version->generation, tombstone);
+        else
+            ck_assert(!version_id_equal(id, id_of(version)));
+    }
+}
+
+/* Checks a key's work entry, and notes its garbage in `uses`. */
+static void check_work(const struct key *key, const struct versions *found, struct file_uses *uses)
 {
     struct record rec;
-    struct key object;
-    struct version_id id = version_key_object(&object, key);
     ck_assert_int_eq(index_get_all(NULL, key, &rec), ST_OK);
     for (size_t i = 0; i < rec.garbage.count; i++) {
-        const struct garbage_entry *file = &rec.garbage.list[i];
-        size_t at = file_at(key, file->generation, file->naming, file->location);
-        ck_assert_msg(!replicas[at], "a replica is listed as garbage");
-        listed[at] = true;
+        const struct garbage_entry *garbage = &rec.garbage.list[i];
+        size_t file = file_at(key, garbage->generation, garbage->naming, garbage->location);
+        ck_assert_msg(!uses->is_replica[file], "a replica is listed as garbage");
+        uses->is_garbage[file] = true;
     }
-    ck_assert(!rec.has_tombstone || id.kind != VERSION_NULL);
-    for (size_t i = 0; i < found->count && rec.has_tombstone; i++)
-        if (id.kind == VERSION_NONE && naming_is_null(found->list[i].naming))
-            ck_assert_uint_gt(found->list[i].generation, rec.tombstone);
-        else
-            ck_assert(!version_id_equal(id, id_of(&found->list[i])));
+    if (rec.has_tombstone)
+        check_tombstone(key, rec.tombstone, found);
+    record_free(&rec);
+}
+
+/* The key itself has the current version, and has no record if there is no current version. */
+static void check_current_version(const struct versions *found)
+{
+    struct record rec;
+    enum status st = index_get(NULL, &fake_key, &rec);
+    if (current(found)) {
+        ck_assert_int_eq(st, ST_OK);
+        ck_assert_uint_eq(rec.generation, current(found)->generation);
+    } else {
+        ck_assert_int_eq(st, ST_NOT_FOUND);
+    }
     record_free(&rec);
 }
 
 /* Reads the versions from the index, and checks all invariants. */
-static struct versions read_index(void)
+static struct versions read_and_check_index(void)
 {
     struct versions found = {0};
-    bool replicas[FILES_MAX + 1] = {0}, garbage[FILES_MAX + 1] = {0};
-    struct key key, object;
-    struct record rec;
+    struct file_uses uses = {0};
+    struct key key;
     size_t sidecars = 0;
     for (size_t i = 0; i < world.entry_count; i++) {
-        if (key_at(i, INDEX_META, &key))
+        if (key_at(i, INDEX_META, &key)) {
             ck_assert_msg(entry_of("", &key), "metadata was left behind");
-        else if (key_at(i, "", &key) && version_key_object(&object, &key).kind == VERSION_SIDECAR)
-            sidecars++;
-        else if (key_at(i, "", &key))
-            found.list[found.count++] = read_version(&key, replicas);
+        } else if (key_at(i, "", &key)) {
+            if (id_in_key(&key).kind == VERSION_SIDECAR)
+                sidecars++;
+            else
+                found.list[found.count++] = read_version(&key, &uses);
+        }
     }
     qsort(found.list, found.count, sizeof *found.list, by_generation);
+
     for (size_t i = 0; i < world.entry_count; i++)
         if (key_at(i, INDEX_WORK, &key))
-            check_work(&key, &found, replicas, garbage);
+            check_work(&key, &found, &uses);
+
     for (size_t i = 0; i < world.file_count; i++)
-        ck_assert_msg(replicas[i] || garbage[i], "no record lists %s", world.files[i]);
+        ck_assert_msg(uses.is_replica[i] || uses.is_garbage[i], "no record lists %s",
+                      world.files[i]);
+
+    size_t versions_with_sidecar = 0;
     for (size_t i = 0; i < found.count; i++)
-        sidecars -= found.list[i].has_sidecar;
-    ck_assert_msg(sidecars == 0, "a sidecar has outlived its version");
-    ck_assert_int_eq(index_get(NULL, &fake_key, &rec), current(&found) ? ST_OK : ST_NOT_FOUND);
-    ck_assert(!current(&found) || current(&found)->generation == rec.generation);
-    record_free(&rec);
+        if (found.list[i].has_sidecar)
+            versions_with_sidecar++;
+    ck_assert_msg(sidecars == versions_with_sidecar, "a sidecar has outlived its version");
+
+    check_current_version(&found);
     ck_assert_uint_eq(keylock_count(fake_master.locks), 0);
     return found;
 }
@@ -165,8 +226,9 @@ static void run_janitor(void)
     for (size_t i = world.entry_count; i-- > 0;)
         if (key_at(i, INDEX_WORK, &key)) {
             ck_assert_int_eq(index_get_all(NULL, &key, &rec), ST_OK);
-            purge(&key, &rec, UINT64_MAX);
-            rec.state = rec.location_count ? rec.state : KEY_ABSENT;
+            purge(&key, &rec, UINT64_MAX); /* At this time, all garbage is due. */
+            if (rec.location_count == 0)
+                rec.state = KEY_ABSENT;
             store_record(&key, &rec);
         }
 }
@@ -181,110 +243,200 @@ static void add_sidecar(struct version *version)
     version->has_sidecar = true;
 }
 
-/* Runs an edit, sometimes with a fault. Returns whether there was one. */
+/* Runs an edit, in which a commit or an allocation sometimes fails. Returns whether that may have
+ * happened. Independently, the volumes sometimes fail to delete garbage. */
 static bool run_with_faults(const struct edit_flow *flow, struct version_id id)
 {
     unsigned fault = pick(8);
-    world.failing_commit = fault == 0 ? 1 + pick(2) : 0;
-    world.purges_fail = pick(3) == 0;
-    memory_arm(fault == 1 || fault == 2 ? 1 + pick(90) : 0);
+    bool commit_fails = fault == 0;
+    bool allocation_fails = fault == 1 || fault == 2;
+    world.failing_commit = commit_fails ? 1 + pick(2) : 0; /* the first or the second commit */
+    world.purges_fail = one_in(3);
+    memory_arm(allocation_fails ? 1 + pick(90) : 0); /* one of the first 90 allocations */
+
     (void)run(flow, (struct edit_operation){.version = id});
-    bool faulty = memory.failed || fault == 0;
+
+    bool faulty = memory.failed || commit_fails;
     memory_arm(0);
     return faulty;
 }
 
-/* Checks the outcome of an edit, and the event for watching clients, where -1 means none. A failed
- * edit may have left the versions as they were. The model then adopts what was found. */
-static void compare(const struct versions *expected, const struct versions *found, bool faulty)
+/* Returns the event that watching clients must get when the current version changes like this. */
+static int expected_event(const struct version *before, const struct version *after)
 {
-    const struct version *before = current(&model), *after = current(found);
-    int event = !after ? (before ? CHANGES_DELETE : -1) : !before ? CHANGES_PUT : CHANGES_OVERWRITE;
-    if (before && after && before->generation == after->generation)
-        event = -1;
-    ck_assert_msg(faulty || !world.status, "the edit failed: %s", status_text(world.status));
-    ck_assert(same(found, expected) || (world.status && same(found, &model)));
-    ck_assert_int_eq(world.event, event);
+    if (!before && !after)
+        return NO_EVENT;
+    if (!before)
+        return CHANGES_PUT;
+    if (!after)
+        return CHANGES_DELETE;
+    return before->generation == after->generation ? NO_EVENT : CHANGES_OVERWRITE;
+}
+
+/* A failed edit may have left the versions as they were, so the model adopts what was found. */
+static void check_edit_and_update_model(const struct versions *expected,
+                                        const struct versions *found, bool faulty)
+{
+    bool has_failed = world.status != ST_OK;
+    ck_assert_msg(faulty || !has_failed, "the edit failed: %s", status_text(world.status));
+    if (!versions_equal(found, expected)) {
+        ck_assert(has_failed);
+        ck_assert(versions_equal(found, &model));
+    }
+    ck_assert_int_eq(world.event, expected_event(current(&model), current(found)));
     model = *found;
 }
 
+/* Runs an edit that should add a version or a delete marker with this naming. */
 static void add_version(const struct edit_flow *flow, enum naming naming)
 {
-    struct versions expected = model;
-    bool faulty = run_with_faults(flow, (struct version_id){0});
-    struct versions found = read_index();
-    struct version added = {found.count ? found.list[found.count - 1].generation : 0, naming,
-                            false};
+    bool faulty = run_with_faults(flow, no_version);
+    struct versions found = read_and_check_index();
+
+    /* The model cannot predict the generation, so it takes that of the newest version. */
+    struct version added = {.naming = naming};
+    if (found.count > 0)
+        added.generation = found.list[found.count - 1].generation;
+
     /* A new null version replaces the previous one. */
+    struct versions expected = model;
     for (size_t i = expected.count; i-- > 0;)
         if (naming_is_null(naming) && naming_is_null(expected.list[i].naming))
-            drop(&expected, i);
+            remove_version(&expected, i);
     expected.list[expected.count++] = added;
-    if (!world.status) {
-        ck_assert(!model.count || added.generation > model.list[model.count - 1].generation);
-        ck_assert(world.settings.versioning ? version_id_equal(world.result.id, id_of(&added))
-                                            : world.result.id.kind == VERSION_NONE);
+
+    if (world.status == ST_OK) {
+        if (model.count > 0)
+            ck_assert_uint_gt(added.generation, model.list[model.count - 1].generation);
+        if (world.settings.versioning == VERSIONING_NEVER)
+            ck_assert(world.result.id.kind == VERSION_NONE);
+        else
+            ck_assert(version_id_equal(world.result.id, id_of(&added)));
         ck_assert(world.result.is_marker == naming_is_marker(naming));
     }
-    compare(&expected, &found, faulty);
+    check_edit_and_update_model(&expected, &found, faulty);
 }
 
-static void destroy_version(size_t i, bool by_id)
+/* The test deletes BY_KEY, without a version ID, only while the bucket has never had versioning. */
+enum addressing { BY_VERSION_ID, BY_KEY };
+
+static void destroy_version(size_t i, enum addressing addressing)
 {
-    struct versions expected = model;
     struct version victim = model.list[i];
-    drop(&expected, i);
-    bool faulty = run_with_faults(&delete_flow, by_id ? id_of(&victim) : (struct version_id){0});
-    struct versions found = read_index();
-    ck_assert(world.status || world.result.is_marker == naming_is_marker(victim.naming));
-    compare(&expected, &found, faulty);
+    struct versions expected = model;
+    remove_version(&expected, i);
+
+    struct version_id id = addressing == BY_VERSION_ID ? id_of(&victim) : no_version;
+    bool faulty = run_with_faults(&delete_flow, id);
+
+    struct versions found = read_and_check_index();
+    if (world.status == ST_OK)
+        ck_assert(world.result.is_marker == naming_is_marker(victim.naming));
+    check_edit_and_update_model(&expected, &found, faulty);
+
     /* A second deletion of the same version finds nothing. */
-    if (same(&found, &expected)) {
+    if (versions_equal(&found, &expected)) {
         world.failing_commit = 0;
-        ck_assert_int_eq(run(&delete_flow, (struct edit_operation){.version = id_of(&victim)}),
-                         ST_NOT_FOUND);
+        const struct edit_operation again = {.version = id_of(&victim)};
+        ck_assert_int_eq(run(&delete_flow, again), ST_NOT_FOUND);
     }
 }
 
-/* Takes one random action. The ranges of `choice` are the weights, and 19 destroys a version. */
-static void step(void)
+/* The clock goes back a little in one step of 20. Otherwise it stands still or advances. */
+static void move_clock(void)
 {
-    enum versioning *versioning = &world.settings.versioning;
-    bool enabled = *versioning == VERSIONING_ENABLED;
-    unsigned choice = model.count >= VERSIONS_MAX ? 19 : pick(20);
-    size_t some = model.count ? pick((unsigned)model.count) : 0;
-    /* The clock goes back a little in one step of 20. Otherwise it stands still or advances. */
-    fake_now = pick(20) ? fake_now + (pick(2) ? pick(10) : 0) : fake_now - pick(5);
-    if (choice == 0)
-        *versioning = pick(2) ? VERSIONING_ENABLED : VERSIONING_SUSPENDED;
-    else if (choice == 1)
-        run_janitor();
-    else if (choice < 4 && model.count && !naming_is_marker(model.list[some].naming))
-        add_sidecar(&model.list[some]);
-    else if (choice < 9)
-        add_version(&put_flow, enabled ? NAMING_VERSION : NAMING_LARDER);
-    else if (choice < 12 && *versioning)
-        add_version(&delete_flow, enabled ? NAMING_MARKER : NAMING_NULL_MARKER);
-    else if (choice < 13 && *versioning)
-        add_version(&unlink_flow, NAMING_MARKER);
-    else if (model.count)
-        destroy_version(pick(3) ? some : model.count - 1, choice >= 13);
+    if (one_in(20))
+        fake_now -= pick(5);
+    else if (!one_in(2))
+        fake_now += pick(10);
 }
 
+enum step_kind {
+    SET_VERSIONING,
+    RUN_JANITOR,
+    ADD_SIDECAR,
+    PUT_OBJECT,
+    DELETE_KEY,
+    UNLINK_KEY,
+    DESTROY
+};
+
+/* A step is drawn from this list, so the repetitions are the weights. */
+static const enum step_kind weighted_steps[] = {
+    SET_VERSIONING, RUN_JANITOR, ADD_SIDECAR, ADD_SIDECAR, PUT_OBJECT, PUT_OBJECT, PUT_OBJECT,
+    PUT_OBJECT,     PUT_OBJECT,  DELETE_KEY,  DELETE_KEY,  DELETE_KEY, UNLINK_KEY, DESTROY,
+    DESTROY,        DESTROY,     DESTROY,     DESTROY,     DESTROY,    DESTROY};
+
+/* Destroys the newest version in one case of three, and otherwise the version at `position`. */
+static void destroy_some_version(size_t position, enum addressing addressing)
+{
+    if (model.count == 0)
+        return;
+    if (one_in(3))
+        position = model.count - 1;
+    destroy_version(position, addressing);
+}
+
+static void take_random_step(void)
+{
+    enum step_kind kind = DESTROY;
+    if (model.count < VERSIONS_MAX)
+        kind = weighted_steps[pick((unsigned)ROW_COUNT(weighted_steps))];
+    size_t position = model.count ? pick((unsigned)model.count) : 0;
+    move_clock();
+
+    bool is_enabled = world.settings.versioning == VERSIONING_ENABLED;
+    bool keeps_versions = world.settings.versioning != VERSIONING_NEVER;
+    /* Only an object can have a sidecar. */
+    if (kind == ADD_SIDECAR && (model.count == 0 || naming_is_marker(model.list[position].naming)))
+        kind = PUT_OBJECT;
+
+    switch (kind) {
+    case SET_VERSIONING:
+        world.settings.versioning = one_in(2) ? VERSIONING_SUSPENDED : VERSIONING_ENABLED;
+        break;
+    case RUN_JANITOR:
+        run_janitor();
+        break;
+    case ADD_SIDECAR:
+        add_sidecar(&model.list[position]);
+        break;
+    case PUT_OBJECT:
+        add_version(&put_flow, is_enabled ? NAMING_VERSION : NAMING_LARDER);
+        break;
+    case DELETE_KEY:
+        if (keeps_versions)
+            add_version(&delete_flow, is_enabled ? NAMING_MARKER : NAMING_NULL_MARKER);
+        else
+            destroy_some_version(position, BY_KEY);
+        break;
+    case UNLINK_KEY:
+        if (keeps_versions)
+            add_version(&unlink_flow, NAMING_MARKER);
+        else /* The model has no hidden objects, so this becomes a DELETE. */
+            destroy_some_version(position, BY_KEY);
+        break;
+    case DESTROY:
+        destroy_some_version(position, BY_VERSION_ID);
+        break;
+    }
+}
+
+/* The test runs once for each seed, and `_i` counts these runs. */
 START_TEST(the_index_matches_the_model)
 {
     seed = (unsigned)_i + 1;
     model.count = 0;
 
     for (unsigned i = 0; i < STEPS; i++) {
-        if (i % 25 == 0)
+        if (i % STEPS_PER_JANITOR_RUN == 0)
             run_janitor();
-        step();
+        take_random_step();
     }
 
     /* Nothing is left in the index or on the volumes once all versions are deleted. */
-    while (model.count)
-        destroy_version(0, true);
+    while (model.count > 0)
+        destroy_version(0, BY_VERSION_ID);
     run_janitor();
     ck_assert_uint_eq(world.entry_count, 0);
     ck_assert_uint_eq(world.file_count, 0);

@@ -3,7 +3,8 @@
  *
  * A change is committed to the index first, and then applied to the master's table of volumes,
  * which facts_of() reads. Without the query "lost", a volume is removed only if it is draining and
- * no key needs it.
+ * no key needs it. The fixture provides the volumes "v1:1", "v2:1" and "v3:1", of which "v3:1" has
+ * moved to the address "v9:1".
  *
  * The tests complete each step themselves: index_commits() completes the pending commit, and
  * pool_runs() runs the scan of the index. ck_trace() compares the steps since its last call: "read"
@@ -24,6 +25,7 @@
 #include "tests/flow/fakes/fake_loop.h"
 #include "tests/flow/fakes/fake_members.h"
 #include "tests/flow/fakes/fake_pool.h"
+#include "tests/unit/rows.h"
 
 /* --- The other shards --- */
 
@@ -58,8 +60,8 @@ unsigned shards_with_old_volumes(struct shards *shards UNUSED, bool all)
 static struct {
     const char *locations; /* The locations of the only key, or "" if there is no key. */
     const char *work;      /* The lines of the only work entry, or "" if there is none. */
-    enum status fails;
-} scanned;
+    enum status fails;     /* The result of a scan. */
+} index_content;
 
 enum status index_snapshot_take(struct index *index UNUSED, struct index_snapshot **taken,
                                 uint64_t *sequence)
@@ -85,15 +87,16 @@ enum status index_snapshot_scan(struct index_snapshot *snapshot UNUSED, const st
     char value[256];
     if (!strcmp(buf_text(after), INDEX_WORK)) {
         note("scan-work");
-        if (scanned.fails || !fn(arg, "!w/k", 4, scanned.work, strlen(scanned.work)))
-            return scanned.fails;
+        if (index_content.fails ||
+            !fn(arg, "!w/k", strlen("!w/k"), index_content.work, strlen(index_content.work)))
+            return index_content.fails;
     }
     note("scan");
     /* This is a record in minikeyvalue's format: an MD5, followed by the locations. */
     (void)snprintf(value, sizeof value, "HASH00000000000000000000000000000001%s",
-                   scanned.locations);
-    (void)fn(arg, "/k", 2, value, strlen(value));
-    return scanned.fails;
+                   index_content.locations);
+    (void)fn(arg, "/k", strlen("/k"), value, strlen(value));
+    return index_content.fails;
 }
 
 bool index_may_be_suspect(const struct index *index UNUSED, const struct key *key UNUSED)
@@ -118,8 +121,9 @@ static void setup(void)
     member_is("v2:1", "", "");
     member_is("v3:1", ID_B, "v9:1"); /* This volume has moved. */
     memset(&fake_pool, 0, sizeof fake_pool);
-    scanned.locations = scanned.work = "";
-    scanned.fails = ST_OK;
+    index_content.locations = "";
+    index_content.work = "";
+    index_content.fails = ST_OK;
 }
 
 static void teardown(void)
@@ -139,7 +143,7 @@ static void set_draining(const char *name, bool draining)
 }
 
 /* Sends a request with this body. The test runs the steps that follow. */
-static void operator_asks(handler *handle, const char *query, const char *body)
+static void send_request(handler *handle, const char *query, const char *body)
 {
     trace[0] = 0;
     client.query = query;
@@ -152,205 +156,304 @@ static void operator_asks(handler *handle, const char *query, const char *body)
 }
 
 /* These begin the volumes' entries in the index. member_is() adds each volume at the time 7. */
-#define V1 "v1:1={\"id\":\"" ID_A "\",\"added\":7"
-#define V3 "v3:1={\"id\":\"" ID_B "\",\"added\":7"
+#define V1_ENTRY "v1:1={\"id\":\"" ID_A "\",\"added\":7"
+#define V3_ENTRY "v3:1={\"id\":\"" ID_B "\",\"added\":7"
 
-static const struct {
+static const struct change {
+    const char *name;
     handler *handler;
     const char *query, *body;
-    const char *value;      /* The expected entry in the index. */
-    bool draining, removed; /* The expected state in the table. */
-} changes[] = {{volume_changes_drain, "", "v1:1", V1 ",\"draining\":true}", true, false},
-               {volume_changes_drain, "", " http://v9:1/\r\n",
-                V3 ",\"address\":\"v9:1\",\"draining\":true}", true, false},
-               {volume_changes_drain, "stop", "http://v1:1\n", V1 "}", false, false},
-               {volume_changes_remove, "lost", "http://v3:1", V3 ",\"removed\":true}", false, true},
-               {volume_changes_remove, "", "http://v1:1", V1 ",\"removed\":true,\"drained\":true}",
-                false, true}};
+    const char *volume; /* The volume that the body names. */
+    bool needs_drain;   /* The volume must be draining, and the master counts its keys first. */
 
-/* REMOVAL is the last row, the only removal that needs a drain and a count of the keys. */
-enum { CHANGES = sizeof changes / sizeof changes[0], REMOVAL = CHANGES - 1 };
+    /* The expected results if the commit succeeds. */
+    const char *entry;      /* The volume's entry in the index. */
+    bool draining, removed; /* Its state in the table. */
 
-static const char *name_of(int i)
+    /* A way in which the commit can fail, and the expected trace in that case. */
+    enum status commit_error;
+    const char *error_trace;
+} changes[] = {
+    {.name = "drain by name",
+     .handler = volume_changes_drain,
+     .query = "",
+     .body = "v1:1",
+     .volume = "v1:1",
+     .entry = V1_ENTRY ",\"draining\":true}",
+     .draining = true,
+     .commit_error = ST_IO,
+     .error_trace = "reply:500 "},
+    {.name = "drain by address",
+     .handler = volume_changes_drain,
+     .query = "",
+     .body = " http://v9:1/\r\n",
+     .volume = "v3:1",
+     .entry = V3_ENTRY ",\"address\":\"v9:1\",\"draining\":true}",
+     .draining = true,
+     .commit_error = ST_NO_SPACE,
+     .error_trace = "reply:507 "},
+    {.name = "stop a drain",
+     .handler = volume_changes_drain,
+     .query = "stop",
+     .body = "http://v1:1\n",
+     .volume = "v1:1",
+     .entry = V1_ENTRY "}",
+     .commit_error = ST_IO,
+     .error_trace = "reply:500 "},
+    {.name = "remove a lost volume",
+     .handler = volume_changes_remove,
+     .query = "lost",
+     .body = "http://v3:1",
+     .volume = "v3:1",
+     .entry = V3_ENTRY ",\"removed\":true}",
+     .removed = true,
+     .commit_error = ST_NO_SPACE,
+     .error_trace = "reply:507 "},
+    {.name = "remove a drained volume",
+     .handler = volume_changes_remove,
+     .query = "",
+     .body = "http://v1:1",
+     .volume = "v1:1",
+     .needs_drain = true,
+     .entry = V1_ENTRY ",\"removed\":true,\"drained\":true}",
+     .removed = true,
+     .commit_error = ST_IO,
+     .error_trace = "reply:500 "},
+};
+
+/* Starts the drain that the change needs, if any, and runs the change until its commit is pending.
+ */
+static void run_until_commit(const struct change *row)
 {
-    return strncmp(changes[i].value, "v1", 2) == 0 ? "v1:1" : "v3:1";
+    if (!row->needs_drain) {
+        send_request(row->handler, row->query, row->body);
+        ck_trace("read commit ");
+        return;
+    }
+
+    /* A removal first commits the writes in progress, and only then counts the keys. */
+    set_draining(row->volume, true);
+    send_request(row->handler, row->query, row->body);
+    ck_trace("read commit-lazy ");
+    index_commits();
+    pool_runs();
+    ck_trace("scan-work scan commit ");
 }
 
-/* Runs a change until its commit is pending. A removal first commits the writes in progress, and
- * only then counts the keys. */
-static void play_to_commit(int i)
+static void assert_table_is_unchanged(const struct change *row)
 {
-    if (i == REMOVAL)
-        set_draining("v1:1", true);
-    operator_asks(changes[i].handler, changes[i].query, changes[i].body);
-    if (i == REMOVAL) {
-        ck_trace("read commit-lazy ");
-        index_commits();
-        pool_runs();
-    }
-    ck_trace(i == REMOVAL ? "scan-work scan commit " : "read commit ");
+    ck_row(facts_of(row->volume).draining == row->needs_drain);
+    ck_row(!facts_of(row->volume).removed);
 }
 
 START_TEST(a_change_reaches_the_table_only_after_its_commit)
 {
-    if (_i == REMOVAL) /* The keys of other volumes do not matter. */
-        scanned.locations = "v2:1,v11:1",
-        scanned.work = "W1\ngarbage 1 larder v11:1\nholder v2:1\n";
-    play_to_commit(_i);
-    ck_assert_int_eq(facts_of(name_of(_i)).draining, _i == REMOVAL);
-    ck_assert(!facts_of(name_of(_i)).removed);
+    const struct change *row = &changes[_i];
+    if (row->needs_drain) {
+        /* The keys and the work of other volumes do not prevent the removal. */
+        index_content.locations = "v2:1,v11:1";
+        index_content.work = "W1\ngarbage 1 larder v11:1\nholder v2:1\n";
+    }
+
+    run_until_commit(row);
+    assert_table_is_unchanged(row);
+
     index_commits();
     ck_trace("reply:200 ");
-    ck_index(changes[_i].value, "");
-    ck_assert_int_eq(facts_of(name_of(_i)).draining, changes[_i].draining);
-    ck_assert_int_eq(facts_of(name_of(_i)).removed, changes[_i].removed);
+    ck_index(row->entry, "");
+    ck_row(facts_of(row->volume).draining == row->draining);
+    ck_row(facts_of(row->volume).removed == row->removed);
 }
 END_TEST
-
-/* How the commit of each row of `changes` fails. */
-static const struct commit_failure {
-    enum status st;
-    const char *trace;
-} commit_failures[] = {
-    {ST_IO, "reply:500 "},       {ST_NO_SPACE, "reply:507 "}, {ST_IO, "reply:500 "},
-    {ST_NO_SPACE, "reply:507 "}, {ST_IO, "reply:500 "},
-};
-
-_Static_assert(sizeof commit_failures / sizeof *commit_failures == CHANGES, "one row per change");
 
 START_TEST(a_failed_commit_changes_nothing)
 {
-    const struct commit_failure *row = &commit_failures[_i];
-    fake_index.fail_at = _i == REMOVAL ? 2 : 1; /* A removal's first commit only waits. */
-    fake_index.fail_with = row->st;
+    const struct change *row = &changes[_i];
+    /* The number of the failing commit. A removal's first commit only waits for other writes. */
+    fake_index.fail_at = row->needs_drain ? 2 : 1;
+    fake_index.fail_with = row->commit_error;
 
-    play_to_commit(_i);
+    run_until_commit(row);
     index_commits();
+
     ck_assert_int_ge(client.status, 500);
-    ck_trace(row->trace);
-    ck_assert_str_ne(fake_index.value, changes[_i].value);
-    ck_assert_int_eq(facts_of(name_of(_i)).draining, _i == REMOVAL);
-    ck_assert(!facts_of(name_of(_i)).removed);
+    ck_trace(row->error_trace);
+    ck_assert_str_ne(fake_index.value, row->entry);
+    assert_table_is_unchanged(row);
 }
 END_TEST
+
+/* Requests the removal of v1, and lets it wait for the writes in progress. Its scan comes next. */
+static void begin_removal_of_v1(void)
+{
+    send_request(volume_changes_remove, "", "http://v1:1");
+    index_commits();
+}
+
+static void assert_removal_was_refused(void)
+{
+    ck_trace("read commit-lazy scan-work scan reply:409 ");
+    ck_assert(!facts_of("v1:1").removed);
+}
+
+static const char *const locations_with_v1[] = {"v1:1", "v3:1,v1:1", "v3:1,v1:1/sv07",
+                                                "v1:1/sv00,v2:1"};
 
 START_TEST(a_volume_that_keys_need_is_not_removed)
 {
-    static const char *const locations[] = {"v1:1", "v3:1,v1:1", "v3:1,v1:1/sv07",
-                                            "v1:1/sv00,v2:1"};
-    scanned.locations = locations[_i];
+    index_content.locations = locations_with_v1[_i];
     set_draining("v1:1", true);
-    operator_asks(volume_changes_remove, "", "http://v1:1");
-    index_commits();
+
+    begin_removal_of_v1();
     pool_runs();
-    ck_trace("read commit-lazy scan-work scan reply:409 ");
+
+    assert_removal_was_refused();
 }
 END_TEST
+
+static const char *const work_with_v1[] = {
+    "W1\ngarbage 5 larder v1:1/sv00\n", "W1\ngarbage 5 larder v2:1\ngarbage 5 larder v1:1\n",
+    "W1\ntombstone 3\nholder v1:1\n", "W1\ntombstone 3\nmaybe v1:1/sv01\n"};
 
 /* An object that is being written may still arrive on a drained volume. */
 START_TEST(a_volume_with_work_is_not_removed)
 {
-    static const char *const work[] = {
-        "W1\ngarbage 5 larder v1:1/sv00\n", "W1\ngarbage 5 larder v2:1\ngarbage 5 larder v1:1\n",
-        "W1\ntombstone 3\nholder v1:1\n", "W1\ntombstone 3\nmaybe v1:1/sv01\n"};
-    scanned.work = work[_i];
+    index_content.work = work_with_v1[_i];
     set_draining("v1:1", true);
-    operator_asks(volume_changes_remove, "", "http://v1:1");
-    index_commits();
+
+    begin_removal_of_v1();
     pool_runs();
-    ck_trace("read commit-lazy scan-work scan reply:409 ");
-    ck_assert(!facts_of("v1:1").removed);
+
+    assert_removal_was_refused();
 }
 END_TEST
 
-START_TEST(a_volume_is_drained_before_it_is_removed)
+START_TEST(a_volume_that_is_not_draining_is_not_removed)
 {
-    /* The removal of a volume that is not drained is refused. */
-    operator_asks(volume_changes_remove, "", "http://v1:1");
-    index_commits();
+    begin_removal_of_v1();
     pool_runs();
-    ck_trace("read commit-lazy scan-work scan reply:409 ");
 
-    /* It is also refused if the drain was ended meanwhile, even if it has begun again. */
+    assert_removal_was_refused();
+}
+END_TEST
+
+START_TEST(a_removal_is_refused_if_the_drain_stops_during_the_scan)
+{
     set_draining("v1:1", true);
-    operator_asks(volume_changes_remove, "", "http://v1:1");
-    index_commits();
+
+    begin_removal_of_v1();
     set_draining("v1:1", false);
-    set_draining("v1:1", _i);
     pool_runs();
-    ck_trace("read commit-lazy scan-work scan reply:409 ");
-    ck_assert(!facts_of("v1:1").removed);
+
+    assert_removal_was_refused();
 }
 END_TEST
 
-START_TEST(a_removal_fails_if_the_keys_cannot_be_counted)
+/* The volume may have received objects while it was not draining. */
+START_TEST(a_removal_is_refused_if_the_drain_restarts_during_the_scan)
 {
-    /* In the first run, the scan fails. In the second, the thread pool has no capacity for it. */
-    scanned.fails = ST_IO;
-    fake_pool.full = _i;
     set_draining("v1:1", true);
-    operator_asks(volume_changes_remove, "", "http://v1:1");
-    index_commits();
-    if (_i == 0)
-        pool_runs();
-    ck_trace(_i ? "read commit-lazy reply:503 " : "read commit-lazy scan-work reply:500 ");
+
+    begin_removal_of_v1();
+    set_draining("v1:1", false);
+    set_draining("v1:1", true);
+    pool_runs();
+
+    assert_removal_was_refused();
 }
 END_TEST
 
-static const struct absent_volume {
+START_TEST(a_removal_gets_500_if_the_scan_fails)
+{
+    index_content.fails = ST_IO;
+    set_draining("v1:1", true);
+
+    begin_removal_of_v1();
+    pool_runs();
+
+    ck_trace("read commit-lazy scan-work reply:500 ");
+}
+END_TEST
+
+START_TEST(a_removal_gets_503_if_the_thread_pool_has_no_capacity_for_the_scan)
+{
+    fake_pool.full = true;
+    set_draining("v1:1", true);
+
+    begin_removal_of_v1();
+
+    ck_trace("read commit-lazy reply:503 ");
+}
+END_TEST
+
+START_TEST(an_unknown_volume_gets_404)
+{
+    send_request(volume_changes_drain, "", "http://v8:1");
+    ck_trace("read reply:404 ");
+
+    send_request(volume_changes_remove, "", "http://v8:1");
+    ck_trace("read reply:404 ");
+}
+END_TEST
+
+static const struct change_request {
     handler *handler;
-    const char *query; /* The query of the request for the removed volume. */
-} absent_volumes[] = {
+    const char *query;
+} change_requests[] = {
     {volume_changes_drain, ""},
     {volume_changes_remove, ""},
     {volume_changes_drain, "lost"},
     {volume_changes_remove, "lost"},
 };
 
-enum { ABSENT_VOLUMES = sizeof absent_volumes / sizeof *absent_volumes };
-
-START_TEST(an_unknown_or_removed_volume_gets_404)
+START_TEST(a_removed_volume_gets_404)
 {
-    const struct absent_volume *row = &absent_volumes[_i];
-
-    /* An unknown volume gets 404. */
-    operator_asks(row->handler, "", "http://v8:1");
-    ck_trace("read reply:404 ");
-
-    /* So does a volume that has been removed. */
+    const struct change_request *row = &change_requests[_i];
     struct volume_facts facts = facts_of("v2:1");
     facts.removed = true;
     ck_assert_int_eq(volumes_set(members, "v2:1", &facts), ST_OK);
-    operator_asks(row->handler, row->query, "http://v2:1");
+
+    send_request(row->handler, row->query, "http://v2:1");
+
     ck_trace("read reply:404 ");
 }
 END_TEST
 
 START_TEST(an_addition_passes_on_the_bare_address)
 {
-    operator_asks(volume_changes_add, "", " http://v7:1/ \n");
+    send_request(volume_changes_add, "", " http://v7:1/ \n");
     ck_trace("read join:v7:1 reply:200 ");
 }
 END_TEST
 
-START_TEST(a_body_that_names_no_single_volume_is_refused)
+static const char *const malformed_bodies[] = {" ",         "\r\n",   "https://v1:1",    "v1",
+                                               "v1:1,v2:1", "v1:1?x", "http://v1:1/../x"};
+
+START_TEST(a_body_that_names_no_single_volume_gets_400)
 {
-    static const char *const bodies[] = {" ",         "\r\n",   "https://v1:1",    "v1",
-                                         "v1:1,v2:1", "v1:1?x", "http://v1:1/../x"};
+    send_request(volume_changes_remove, "lost", malformed_bodies[_i]);
 
-    /* A body that is not the name of one volume gets 400. */
-    operator_asks(volume_changes_remove, "lost", bodies[_i]);
     ck_trace("read reply:400 ");
+}
+END_TEST
 
-    char text[VOLUME_NAME_MAX + 128];
-    memset(text, ' ', sizeof text); /* A name with much padding is refused, and not truncated. */
-    memcpy(text, "v1:1", 4);
-    text[sizeof text - 1] = 0;
-    operator_asks(volume_changes_remove, "lost", text);
+START_TEST(a_name_with_too_much_padding_is_refused_and_not_truncated)
+{
+    char body[VOLUME_NAME_MAX + 128];
+    memset(body, ' ', sizeof body);
+    memcpy(body, "v1:1", sizeof "v1:1" - 1);
+    body[sizeof body - 1] = 0;
+
+    send_request(volume_changes_remove, "lost", body);
+
     ck_trace("read reply:400 ");
+}
+END_TEST
 
-    /* An empty body gets 411. */
-    operator_asks(volume_changes_remove, "lost", "");
+START_TEST(an_empty_body_gets_411)
+{
+    send_request(volume_changes_remove, "lost", "");
+
     ck_trace("reply:411 ");
 }
 END_TEST
@@ -358,55 +461,76 @@ END_TEST
 /* A name that has arrived only in part is not used. */
 START_TEST(an_interrupted_request_commits_nothing)
 {
+    const char *received = "http://v1:1";
     client.query = "lost";
-    client.length = 20;
+    client.length = 20; /* The request announces more than arrives. */
+
     volume_changes_remove(&fake_worker, client_asks());
-    ck_assert_uint_eq(client_sends("http://v1:1", 11), 11);
+    ck_assert_uint_eq(client_sends(received, strlen(received)), strlen(received));
     client_ends(ST_CLOSED);
+
     ck_assert_uint_eq(client.answers, 1);
     ck_assert_uint_eq(count_words(trace, "commit"), 0);
 }
 END_TEST
 
-START_TEST(keys_of_a_volume_are_counted)
+#define ONE_KEY "{\"keys\":1}\n"
+#define NO_KEY  "{\"keys\":0}\n"
+
+static const struct key_count {
+    const char *name, *query, *response;
+} key_counts[] = {
+    {.name = "a disk of the volume", .query = "volume=v2:1", .response = ONE_KEY},
+    {.name = "a moved volume by its name", .query = "volume=v3:1", .response = ONE_KEY},
+    {.name = "a moved volume by its address", .query = "volume=v9:1", .response = ONE_KEY},
+    {.name = "a volume that is not in the table", .query = "volume=v11:1", .response = ONE_KEY},
+    {.name = "a name that only resembles v11:1", .query = "volume=v1:1", .response = NO_KEY},
+};
+
+START_TEST(the_keys_of_a_volume_are_counted)
 {
-    static const char *const queries[] = {"volume=v2:1", "volume=v3:1", "volume=v9:1",
-                                          "volume=v11:1", "volume=v1:1"};
-    /* The key counts for the first four queries, because v9:1 is the address of v3:1. It does not
-     * count for v1:1, although "v11:1" looks similar. */
-    scanned.locations = "v3:1,v2:1/sv01,v11:1";
-    client.query = queries[_i];
+    const struct key_count *row = &key_counts[_i];
+    index_content.locations = "v3:1,v2:1/sv01,v11:1";
+    client.query = row->query;
+
     volume_changes_count(&fake_worker, client_asks());
     pool_runs();
+
     ck_trace("scan reply:200 ");
-    ck_assert_str_eq(client.body, _i < 4 ? "{\"keys\":1}\n" : "{\"keys\":0}\n");
+    ck_row(strcmp(client.body, row->response) == 0);
     ck_assert(answer_has("Content-Type: application/json"));
 }
 END_TEST
 
+static const char *const invalid_queries[] = {"", "volume", "volume=", "volume=v1", "volume=%zz"};
+
 START_TEST(a_count_without_a_valid_volume_gets_400)
 {
-    static const char *const queries[] = {"", "volume", "volume=", "volume=v1", "volume=%zz"};
-    client.query = queries[_i];
+    client.query = invalid_queries[_i];
+
     volume_changes_count(&fake_worker, client_asks());
+
     ck_trace("reply:400 ");
 }
 END_TEST
 
-static int change_played;
+static const struct change *change_under_test;
 
+/* memory_sweep() calls this with k = 1, 2 and so on, and the k-th allocation fails. */
 static void play_without_memory(unsigned k)
 {
+    const struct change *row = change_under_test;
     setup();
-    if (change_played == REMOVAL)
-        set_draining("v1:1", true);
-    client.query = changes[change_played].query;
-    client.length = 1;
+    if (row->needs_drain)
+        set_draining(row->volume, true);
+    client.query = row->query;
+    client.length = 1; /* This only announces that there is a body. */
     struct http_request *req = client_asks();
+
     memory_arm(k);
-    changes[change_played].handler(&fake_worker, req);
+    row->handler(&fake_worker, req);
     if (client.sink) {
-        (void)client_sends(changes[change_played].body, strlen(changes[change_played].body));
+        (void)client_sends(row->body, strlen(row->body));
         client_ends(ST_OK);
     }
     /* A change needs at most two commits, with a scan between them. */
@@ -416,58 +540,96 @@ static void play_without_memory(unsigned k)
         if (fake_pool.job)
             pool_runs();
     }
-    memory.left = 0;
-    ck_assert_uint_eq(client.answers, 1);
+    memory.left = 0; /* Allocations succeed again. */
+
     /* The index has the entire change or none of it, and the table agrees with the index. */
-    bool good = client.status == 200;
-    const char *name = name_of(change_played);
-    ck_assert_int_eq(strcmp(fake_index.value, changes[change_played].value) == 0, good);
-    if (good || change_played != REMOVAL)
-        ck_assert_int_eq(facts_of(name).draining, good && changes[change_played].draining);
-    ck_assert_int_eq(facts_of(name).removed, good && changes[change_played].removed);
+    ck_assert_uint_eq(client.answers, 1);
+    struct volume_facts facts = facts_of(row->volume);
+    if (client.status == 200) {
+        ck_assert_str_eq(fake_index.value, row->entry);
+        ck_row(facts.draining == row->draining);
+        ck_row(facts.removed == row->removed);
+    } else {
+        ck_assert_str_ne(fake_index.value, row->entry);
+        assert_table_is_unchanged(row);
+    }
     members_end();
 }
 
-START_TEST(memory_may_run_out_anywhere)
+START_TEST(a_failed_allocation_never_leaves_half_a_change)
 {
-    change_played = _i;
+    change_under_test = &changes[_i];
+
+    /* Each round of the sweep creates and frees its own table of volumes. */
     members_end();
     memory_sweep(play_without_memory);
     members_begin();
 }
 END_TEST
 
-/* These build a shard's response. It counts the keys and the work entries that name the volume, and
- * the keys whose last replica is there. */
-#define COUNT(keys, work, draining) "{\"keys\":" #keys ",\"work\":" #work ",\"draining\":" #draining
-#define LAST(readable, unreadable)                                                                 \
-    ",\"last_readable\":" #readable ",\"last_unreadable\":" #unreadable
-#define UNUSED_VOLUME COUNT(0, 0, true) LAST(0, 0) "}"
+/* A shard's response counts the keys and the work entries that name the volume. For a lost volume,
+ * it also counts the keys whose last replica is there. */
+#define UNUSED_VOLUME                                                                              \
+    "{\"keys\":0,\"work\":0,\"draining\":true,"                                                    \
+    "\"last_readable\":0,\"last_unreadable\":0}"
 
 static const struct sharded_removal {
     const char *name, *query;
     const char *count; /* The first shard's response. The second does not need the volume. */
-    /* The shards have different lists of shards, or keys are moving between shards, or a shard has
-     * an outdated list of volumes. */
-    bool disagrees, is_moving, is_unaware;
+    bool disagrees;    /* The shards have different lists of shards. */
+    bool is_moving;    /* Keys are moving between the shards. */
+    bool is_unaware;   /* A shard has an outdated list of volumes. */
     enum status result;
 } sharded_removals[] = {
-    {"no shard needs it", "", UNUSED_VOLUME, .result = ST_OK},
-    {"a key", "", COUNT(1, 0, true) "}", .result = ST_CONFLICT},
-    {"an upload", "", COUNT(0, 1, true) "}", .result = ST_CONFLICT},
-    {"no drain", "", COUNT(0, 0, false) "}", .result = ST_CONFLICT},
-    {"no count", "", "{}", .result = ST_PEER},
-    {"different lists of shards", "", UNUSED_VOLUME, .disagrees = true,
+    {.name = "no shard needs it", .query = "", .count = UNUSED_VOLUME, .result = ST_OK},
+    {.name = "a key",
+     .query = "",
+     .count = "{\"keys\":1,\"work\":0,\"draining\":true}",
+     .result = ST_CONFLICT},
+    {.name = "an upload",
+     .query = "",
+     .count = "{\"keys\":0,\"work\":1,\"draining\":true}",
+     .result = ST_CONFLICT},
+    {.name = "no drain",
+     .query = "",
+     .count = "{\"keys\":0,\"work\":0,\"draining\":false}",
+     .result = ST_CONFLICT},
+    {.name = "no count", .query = "", .count = "{}", .result = ST_PEER},
+    {.name = "different lists of shards",
+     .query = "",
+     .count = UNUSED_VOLUME,
+     .disagrees = true,
      .result = ST_SHARD_UNAVAILABLE},
-    {"keys move", "", UNUSED_VOLUME, .is_moving = true, .result = ST_SHARD_UNAVAILABLE},
-    {"an old list of volumes", "", UNUSED_VOLUME, .is_unaware = true,
+    {.name = "keys move",
+     .query = "",
+     .count = UNUSED_VOLUME,
+     .is_moving = true,
      .result = ST_SHARD_UNAVAILABLE},
-    {"a last replica", "lost", COUNT(1, 0, false) LAST(1, 0) "}", .result = ST_CONFLICT},
-    {"an unreadable last replica", "lost", COUNT(1, 1, false) LAST(0, 1) "}", .result = ST_OK},
-    {"no count of last replicas", "lost", COUNT(1, 0, false) "}", .result = ST_PEER}};
+    {.name = "an old list of volumes",
+     .query = "",
+     .count = UNUSED_VOLUME,
+     .is_unaware = true,
+     .result = ST_SHARD_UNAVAILABLE},
+    {.name = "a last replica",
+     .query = "lost",
+     .count =
+         "{\"keys\":1,\"work\":0,\"draining\":false,\"last_readable\":1,\"last_unreadable\":0}",
+     .result = ST_CONFLICT},
+    {.name = "an unreadable last replica",
+     .query = "lost",
+     .count =
+         "{\"keys\":1,\"work\":1,\"draining\":false,\"last_readable\":0,\"last_unreadable\":1}",
+     .result = ST_OK},
+    {.name = "no count of last replicas",
+     .query = "lost",
+     .count = "{\"keys\":1,\"work\":0,\"draining\":false}",
+     .result = ST_PEER},
+};
 
-static void play_sharded_removal(const struct sharded_removal *row)
+/* The store's keys are divided between two shards, each of which has its own index. */
+START_TEST(a_volume_is_removed_only_if_every_shard_can_spare_it)
 {
+    const struct sharded_removal *row = &sharded_removals[_i];
     static struct shards shards = {
         .master = &fake_master, .active = true, .lock = PTHREAD_RWLOCK_INITIALIZER};
     SCOPED_JSON *first = json_parse(row->count, strlen(row->count), NULL);
@@ -475,51 +637,54 @@ static void play_sharded_removal(const struct sharded_removal *row)
     struct shard_response list[] = {{.json = first}, {.json = second}};
     shards.map = shard_map_new(2);
     *shards.map = (struct shard_map){.count = 2, .joins = row->is_moving ? 2 : 0};
-    shard_counts = &(struct shard_responses){shards.map, list, .agree = !row->disagrees};
-    unaware_shard = row->is_unaware;
+    shard_counts =
+        &(struct shard_responses){.map = shards.map, .list = list, .agree = !row->disagrees};
+    unaware_shard = row->is_unaware ? 1 : 0;
     fake_master.shards = &shards;
-    member_answers(0, ID_A);
+    member_answers(0, ID_A); /* v1 passes a health check. */
     set_draining("v1:1", true);
-    operator_asks(volume_changes_remove, row->query, "v1:1");
+
+    send_request(volume_changes_remove, row->query, "v1:1");
     fake_master.shards = NULL;
     shard_counts = NULL;
     free(shards.map);
     if (fake_index.pending)
         index_commits();
+
+    ck_assert_msg(client.status == status_http(row->result), "%s: %s", row->name, trace);
+    ck_row(facts_of("v1:1").removed == (row->result == ST_OK));
+
     /* The trace has the request to the shards. It asks for the last replicas ("leaving") if the
      * volume is lost, and otherwise for the work entries. */
-    ck_assert_msg(client.status == status_http(row->result) &&
-                      facts_of("v1:1").removed == !row->result &&
-                      (row->is_unaware || strstr(trace, *row->query ? "&leaving=v1" : "&work")),
-                  "%s: %s", row->name, trace);
-}
-
-START_TEST(a_volume_is_removed_only_if_every_shard_can_spare_it)
-{
-    for (size_t i = 0; i < sizeof sharded_removals / sizeof *sharded_removals; i++) {
-        play_sharded_removal(&sharded_removals[i]);
-        teardown();
-        setup();
-    }
+    bool is_lost = strcmp(row->query, "lost") == 0;
+    if (!row->is_unaware)
+        ck_row(strstr(trace, is_lost ? "&leaving=v1" : "&work"));
 }
 END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{a_change_reaches_the_table_only_after_its_commit, CHANGES},
-                                   {a_failed_commit_changes_nothing, CHANGES},
-                                   {a_volume_that_keys_need_is_not_removed, 4},
-                                   {a_volume_with_work_is_not_removed, 4},
-                                   {a_volume_is_drained_before_it_is_removed, 2},
-                                   {a_removal_fails_if_the_keys_cannot_be_counted, 2},
-                                   {an_unknown_or_removed_volume_gets_404, ABSENT_VOLUMES},
-                                   {an_addition_passes_on_the_bare_address, 1},
-                                   {a_body_that_names_no_single_volume_is_refused, 7},
-                                   {an_interrupted_request_commits_nothing, 1},
-                                   {keys_of_a_volume_are_counted, 5},
-                                   {a_count_without_a_valid_volume_gets_400, 5},
-                                   {memory_may_run_out_anywhere, CHANGES},
-                                   {a_volume_is_removed_only_if_every_shard_can_spare_it, 1},
-                                   {NULL, 0}};
+    const struct played tests[] = {
+        {a_change_reaches_the_table_only_after_its_commit, ROW_COUNT(changes)},
+        {a_failed_commit_changes_nothing, ROW_COUNT(changes)},
+        {a_volume_that_keys_need_is_not_removed, ROW_COUNT(locations_with_v1)},
+        {a_volume_with_work_is_not_removed, ROW_COUNT(work_with_v1)},
+        {a_volume_that_is_not_draining_is_not_removed, 1},
+        {a_removal_is_refused_if_the_drain_stops_during_the_scan, 1},
+        {a_removal_is_refused_if_the_drain_restarts_during_the_scan, 1},
+        {a_removal_gets_500_if_the_scan_fails, 1},
+        {a_removal_gets_503_if_the_thread_pool_has_no_capacity_for_the_scan, 1},
+        {an_unknown_volume_gets_404, 1},
+        {a_removed_volume_gets_404, ROW_COUNT(change_requests)},
+        {an_addition_passes_on_the_bare_address, 1},
+        {a_body_that_names_no_single_volume_gets_400, ROW_COUNT(malformed_bodies)},
+        {a_name_with_too_much_padding_is_refused_and_not_truncated, 1},
+        {an_empty_body_gets_411, 1},
+        {an_interrupted_request_commits_nothing, 1},
+        {the_keys_of_a_volume_are_counted, ROW_COUNT(key_counts)},
+        {a_count_without_a_valid_volume_gets_400, ROW_COUNT(invalid_queries)},
+        {a_failed_allocation_never_leaves_half_a_change, ROW_COUNT(changes)},
+        {a_volume_is_removed_only_if_every_shard_can_spare_it, ROW_COUNT(sharded_removals)},
+        {NULL, 0}};
     return play_all("master_volume_changes", tests, setup, teardown);
 }
