@@ -40,11 +40,12 @@ static const struct row {
     const char *known;          /* The record in the earlier index, or NULL for a rebuild. */
     const char *without;        /* The volume that is not scanned. */
     const char *record, *notes; /* The result; see describe_notes(). */
-    /* All volumes are plain WebDAV servers such as nginx, or are being refilled or drained. */
-    bool webdav, unswept, draining;
-    bool d_has_left;     /* Volume d is no longer part of the store. */
-    bool takeover;       /* The earlier index is that of a cluster's surviving machine. */
-    bool undated_backup; /* The time of the backup is unknown. */
+    bool webdav;                /* All volumes are plain WebDAV servers such as nginx. */
+    bool unswept;               /* All volumes are being refilled. */
+    bool draining;              /* All volumes are being drained. */
+    bool d_has_left;            /* Volume d is no longer part of the store. */
+    bool takeover;              /* The earlier index is that of a cluster's surviving machine. */
+    bool undated_backup;        /* The time of the backup is unknown. */
 } rows[] = {
     /* Empty files */
     {"an empty object", .files = "5 E a b", .record = "live 5 E a b"},
@@ -463,13 +464,23 @@ static const struct row {
  *   remembered  The record was made from quarantined files.
  *   lost        No replica is left of a sidecar or of a bucket's settings.
  *   presumed    The earlier version is dropped although no tombstone covers it.
+ *   was-lost    The version is kept because it had no replica in the earlier index either.
  *   may-hide    A file that may be the latest object is spared, or stays unlinked.
  */
 static void describe_notes(struct buf *out, const struct resolution *got, bool has_index)
 {
-    static const char *const changes[] = {" same",    " new",   " overwritten", " unlinked",
-                                          " deleted", " moved", " work",        " kept"};
-    buf_adds(out, has_index ? changes[got->change] : "");
+    static const char *const changes[] = {
+        [RESOLVE_SAME] = " same",
+        [RESOLVE_NEW] = " new",
+        [RESOLVE_OVERWRITTEN] = " overwritten",
+        [RESOLVE_UNLINKED] = " unlinked",
+        [RESOLVE_DELETED] = " deleted",
+        [RESOLVE_MOVED] = " moved",
+        [RESOLVE_WORK] = " work",
+        [RESOLVE_KEPT] = " kept",
+    };
+    if (has_index)
+        buf_adds(out, changes[got->change]);
     if (got->corrupt)
         buf_addf(out, " corrupt=%u", got->corrupt);
     if (got->unproven)
@@ -492,8 +503,10 @@ static void describe_notes(struct buf *out, const struct resolution *got, bool h
 static struct inventory *inventory_of(const struct row *row)
 {
     static const struct listed_volume draining = {.now.state = VOLUME_DRAINING};
-    const struct option_list all = {(char **)(void *)volume_names,
-                                    COUNT(volume_names) - row->d_has_left};
+    size_t volume_count = COUNT(volume_names);
+    if (row->d_has_left)
+        volume_count--;
+    const struct option_list all = {(char **)(void *)volume_names, volume_count};
     const struct option_list without = {(char **)(void *)&row->without, row->without != NULL};
     struct inventory *inventory;
     OK(inventory_new(&inventory, &all, &without));
@@ -501,28 +514,42 @@ static struct inventory *inventory_of(const struct row *row)
         struct inventory_volume *volume = (struct inventory_volume *)inventory_volume(inventory, i);
         volume->is_larder = !row->webdav;
         volume->unswept = row->unswept;
-        volume->listed = row->draining ? &draining : volume->listed;
+        if (row->draining)
+            volume->listed = &draining;
     }
     return inventory;
 }
 
+/* Resolves the row's files. compare_row() counts each difference in `wrong_rows`, so that one run
+ * shows all rows that fail. */
 static void check_row(const struct row *row)
 {
-    SCOPED_BUF record = BUF_INIT, notes = BUF_INIT;
-    SCOPED_RECORD known = record_from(row->known);
     struct scan_group group = {.key = key_of(row->key)};
-    struct inventory *inventory = inventory_of(row);
-    uint64_t index_ms = row->known && !row->undated_backup ? BACKUP_MS : 0;
-    struct resolver *resolver =
-        resolver_new(&(struct resolve_options){inventory, 1, 2, index_ms, row->takeover});
-    struct resolution got;
     add_files(&group, row->files);
-    OK(resolve(resolver, &group, row->known ? &known : NULL, &got));
+    bool has_index = row->known != NULL;
+    SCOPED_RECORD known = record_from(row->known);
+    struct inventory *inventory = inventory_of(row);
+    struct resolve_options options = {
+        .inventory = inventory, .subvolumes = 1, .replicas = 2, .is_takeover = row->takeover};
+    if (has_index && !row->undated_backup)
+        options.index_ms = BACKUP_MS;
+    struct resolver *resolver = resolver_new(&options);
+
+    struct resolution got;
+    OK(resolve(resolver, &group, has_index ? &known : NULL, &got));
+
+    SCOPED_BUF record = BUF_INIT;
     describe_record(&record, &got.record);
-    describe_notes(&notes, &got, row->known);
     compare_row(row->name, buf_text(&record), row->record);
-    compare_row(row->name, buf_text(&notes) + (notes.len > 0), row->notes);
+
+    SCOPED_BUF notes = BUF_INIT;
+    describe_notes(&notes, &got, has_index);
+    const char *words = buf_text(&notes);
+    if (*words == ' ')
+        words++;
+    compare_row(row->name, words, row->notes);
     ck_assert_msg(!record_violations(&got.record, &group.key), "%s: invalid record", row->name);
+
     record_free(&got.record);
     resolver_free(resolver);
     inventory_free(inventory);
@@ -539,7 +566,7 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("tool/resolve_rules");
+    Suite *suite = suite_create("tool_resolve_rules");
     (void)suite_case(suite, "rules", (const TTest *const[]){files_give_their_records, NULL});
     return suite_run(suite);
 }

@@ -6,14 +6,17 @@
 #include "tests/fuzz/saved_settings_checks.h"
 #include "tests/unit/rows.h"
 
-#define POLICY(statements) "{\"Version\":\"2012-10-17\",\"Statement\":[" statements "]}"
-#define ALLOW(more)        "{\"Effect\":\"Allow\"" more "}"
-#define DENY(more)         "{\"Effect\":\"Deny\"" more "}"
-#define WHEN(key)          ",\"Condition\":{\"Null\":{\"" key "\":\"true\"}}"
-#define BY_TAG             WHEN("s3:ExistingObjectTag/a")
-#define BLOCK(value)       "<P><IgnorePublicAcls>" value "</IgnorePublicAcls></P>"
-#define GRANT(id)          "<Grant><Grantee><ID>" id "</ID></Grantee></Grant>"
-#define OWNER              "<Owner><ID>ann</ID></Owner>"
+/* These macros build the JSON of policies, and the XML of other settings. */
+#define POLICY(statements)        "{\"Version\":\"2012-10-17\",\"Statement\":[" statements "]}"
+#define ALLOW_WITH(members)       "{\"Effect\":\"Allow\"" members "}"
+#define DENY_WITH(members)        "{\"Effect\":\"Deny\"" members "}"
+#define ALLOW_ALL                 ALLOW_WITH("")
+#define DENY_ALL                  DENY_WITH("")
+#define IF_MISSING(key)           ",\"Condition\":{\"Null\":{\"" key "\":\"true\"}}"
+#define IF_STORED_TAG             IF_MISSING("s3:ExistingObjectTag/a")
+#define IGNORE_PUBLIC_ACLS(value) "<P><IgnorePublicAcls>" value "</IgnorePublicAcls></P>"
+#define GRANT(id)                 "<Grant><Grantee><ID>" id "</ID></Grantee></Grant>"
+#define OWNER                     "<Owner><ID>ann</ID></Owner>"
 #define ACL(owner, grants)                                                                         \
     "<AccessControlPolicy>" owner "<AccessControlList>" grants                                     \
     "</AccessControlList></AccessControlPolicy>"
@@ -34,10 +37,12 @@ START_TEST(only_what_has_an_effect_is_saved)
     static const struct {
         const char *name, *setting, *document, *saved;
     } rows[] = {
-        {"no versioning", "versioning", "<VersioningConfiguration/>", ""},
-        {"a private ACL", "acl", ACL(OWNER, GRANT("ann")), ""},
-        {"a shared ACL", "acl", ACL(OWNER, GRANT("ann") GRANT("bob")), ACL("", GRANT("bob"))},
-        {"a policy", "policy", "{ }\n", "{ }\n"},
+        {"no versioning", .setting = "versioning", .document = "<VersioningConfiguration/>",
+         .saved = ""},
+        {"a private ACL", .setting = "acl", .document = ACL(OWNER, GRANT("ann")), .saved = ""},
+        {"a shared ACL", .setting = "acl", .document = ACL(OWNER, GRANT("ann") GRANT("bob")),
+         .saved = ACL("", GRANT("bob"))},
+        {"a policy", .setting = "policy", .document = "{ }\n", .saved = "{ }\n"},
     };
 
     FOR_EACH (row, rows) {
@@ -49,28 +54,35 @@ END_TEST
 
 /* The restored policy must allow no more than the saved one, whichever tags an object has had. An
  * Allow that tests stored tags is therefore dropped, and a Deny loses that condition. */
-START_TEST(lost_tags_open_nothing)
+START_TEST(a_policy_that_is_restored_without_tags_allows_nothing_more)
 {
     static const struct {
         const char *name, *saved, *restored;
     } rows[] = {
-        {"no policy", "", ""},
-        {"an Allow", POLICY(ALLOW(BY_TAG)), ""},
-        {"a Deny", POLICY(ALLOW("") "," DENY(BY_TAG)), POLICY(ALLOW("") "," DENY(""))},
-        {"no list", "{\"Statement\":" DENY(BY_TAG) "}", POLICY(DENY(""))},
-        {"another spelling", POLICY(ALLOW(WHEN("S3:\\u0065xistingobjecttag\\/a"))), ""},
-        {"an upload's tags", POLICY(DENY(WHEN("s3:RequestObjectTag/a"))),
-         POLICY(DENY(WHEN("s3:RequestObjectTag/a")))},
+        {"no policy", .saved = "", .restored = ""},
+        {"an Allow", .saved = POLICY(ALLOW_WITH(IF_STORED_TAG)), .restored = ""},
+        {"a Deny", .saved = POLICY(ALLOW_ALL "," DENY_WITH(IF_STORED_TAG)),
+         .restored = POLICY(ALLOW_ALL "," DENY_ALL)},
+        {"no list", .saved = "{\"Statement\":" DENY_WITH(IF_STORED_TAG) "}",
+         .restored = POLICY(DENY_ALL)},
+        {"another spelling",
+         .saved = POLICY(ALLOW_WITH(IF_MISSING("S3:\\u0065xistingobjecttag\\/a"))), .restored = ""},
+        {"an upload's tags", .saved = POLICY(DENY_WITH(IF_MISSING("s3:RequestObjectTag/a"))),
+         .restored = POLICY(DENY_WITH(IF_MISSING("s3:RequestObjectTag/a")))},
     };
     FOR_EACH (row, rows) {
         SCOPED_BUF policy = BUF_INIT;
         SCOPED_JSON *saved = bucket_with("policy", row->saved);
         restore_policy_without_tags(row->saved, &policy);
         ck_row(!strcmp(buf_text(&policy), row->restored));
-        ck_row(restore_depends_on_tags(saved) == (strcmp(row->saved, row->restored) != 0));
+        bool has_changed = strcmp(row->saved, row->restored) != 0;
+        ck_row(restore_depends_on_tags(saved) == has_changed);
     }
+}
+END_TEST
 
-    /* A lifecycle rule with a filter on tags depends on them too. */
+START_TEST(a_lifecycle_rule_with_a_tag_filter_depends_on_tags)
+{
     SCOPED_JSON *expiring = bucket_with("lifecycle", "<L><Filter><Tag ></Tag></Filter></L>");
     ck_assert(restore_depends_on_tags(expiring));
 }
@@ -83,15 +95,24 @@ START_TEST(missing_protection_is_found)
         const char *name, *setting, *saved, *present;
         bool is_missing;
     } rows[] = {
-        {"a lost Allow", "policy", POLICY(ALLOW("")), "", false},
-        {"a lost Deny", "policy", POLICY(DENY("")), POLICY(ALLOW("")), true},
-        {"a narrower Deny", "policy", POLICY(DENY("")), POLICY(DENY(BY_TAG)), true},
-        {"a wider Deny", "policy", POLICY(DENY(BY_TAG)), POLICY(DENY("")), false},
-        {"a renamed Deny", "policy", POLICY(DENY("")), POLICY(DENY(",\"Sid\":\"a\"")), false},
-        {"a lost block", "publicAccessBlock", BLOCK("true"), "", true},
-        {"a lifted block", "publicAccessBlock", BLOCK("true"), BLOCK("false"), true},
-        {"the same block", "publicAccessBlock", BLOCK("true"), BLOCK("true"), false},
-        {"an idle block", "publicAccessBlock", BLOCK("false"), "", false},
+        {"a lost Allow", .setting = "policy", .saved = POLICY(ALLOW_ALL), .present = "",
+         .is_missing = false},
+        {"a lost Deny", .setting = "policy", .saved = POLICY(DENY_ALL),
+         .present = POLICY(ALLOW_ALL), .is_missing = true},
+        {"a narrower Deny", .setting = "policy", .saved = POLICY(DENY_ALL),
+         .present = POLICY(DENY_WITH(IF_STORED_TAG)), .is_missing = true},
+        {"a wider Deny", .setting = "policy", .saved = POLICY(DENY_WITH(IF_STORED_TAG)),
+         .present = POLICY(DENY_ALL), .is_missing = false},
+        {"a renamed Deny", .setting = "policy", .saved = POLICY(DENY_ALL),
+         .present = POLICY(DENY_WITH(",\"Sid\":\"a\"")), .is_missing = false},
+        {"a lost block", .setting = "publicAccessBlock", .saved = IGNORE_PUBLIC_ACLS("true"),
+         .present = "", .is_missing = true},
+        {"a lifted block", .setting = "publicAccessBlock", .saved = IGNORE_PUBLIC_ACLS("true"),
+         .present = IGNORE_PUBLIC_ACLS("false"), .is_missing = true},
+        {"the same block", .setting = "publicAccessBlock", .saved = IGNORE_PUBLIC_ACLS("true"),
+         .present = IGNORE_PUBLIC_ACLS("true"), .is_missing = false},
+        {"an idle block", .setting = "publicAccessBlock", .saved = IGNORE_PUBLIC_ACLS("false"),
+         .present = "", .is_missing = false},
     };
 
     FOR_EACH (row, rows) {
@@ -112,13 +133,20 @@ START_TEST(an_incomplete_copy_saves_only_gains_in_protection)
         const char *name, *setting, *saved, *present;
         bool is_replaced;
     } rows[] = {
-        {"a first Deny", "policy", "", POLICY(DENY("")), true},
-        {"an added Deny", "policy", POLICY(ALLOW("")), POLICY(ALLOW("") "," DENY("")), true},
-        {"a lost Deny", "policy", POLICY(DENY("")), "", false},
-        {"another Deny", "policy", POLICY(DENY(BY_TAG)), POLICY(DENY(WHEN("a"))), false},
-        {"an added Allow", "policy", "", POLICY(ALLOW("")), false},
-        {"an added block", "publicAccessBlock", BLOCK("false"), BLOCK("true"), true},
-        {"a lost rule", "lifecycle", "<L><Rule>a</Rule></L>", "", false},
+        {"a first Deny", .setting = "policy", .saved = "", .present = POLICY(DENY_ALL),
+         .is_replaced = true},
+        {"an added Deny", .setting = "policy", .saved = POLICY(ALLOW_ALL),
+         .present = POLICY(ALLOW_ALL "," DENY_ALL), .is_replaced = true},
+        {"a lost Deny", .setting = "policy", .saved = POLICY(DENY_ALL), .present = "",
+         .is_replaced = false},
+        {"another Deny", .setting = "policy", .saved = POLICY(DENY_WITH(IF_STORED_TAG)),
+         .present = POLICY(DENY_WITH(IF_MISSING("a"))), .is_replaced = false},
+        {"an added Allow", .setting = "policy", .saved = "", .present = POLICY(ALLOW_ALL),
+         .is_replaced = false},
+        {"an added block", .setting = "publicAccessBlock", .saved = IGNORE_PUBLIC_ACLS("false"),
+         .present = IGNORE_PUBLIC_ACLS("true"), .is_replaced = true},
+        {"a lost rule", .setting = "lifecycle", .saved = "<L><Rule>a</Rule></L>", .present = "",
+         .is_replaced = false},
     };
     FOR_EACH (row, rows) {
         SCOPED_JSON *saved = bucket_with(row->setting, row->saved);
@@ -136,21 +164,24 @@ END_TEST
 START_TEST(a_file_is_understood_completely_or_refused)
 {
     static const struct {
-        const char *name;
+        const char *name, *file;
         bool is_valid;
     } rows[] = {
-        {"[]", true},
-        {"[{\"bucket\":\"My_Files\",\"cors\":\"<a/>\"}]", true},
-        {"[{\"bucket\":\"docs\"}", false}, /* no closing bracket */
-        {"[{\"bucket\":\"..\"}]", false},
-        {"[{\"bucket\":\"a/b\"}]", false},
-        {"[{\"bucket\":\"docs\",\"later\":\"<a/>\"}]", false}, /* an unknown setting */
-        {"[{\"bucket\":\"docs\",\"cors\":\"<a>\"}]", false},   /* malformed XML */
-        {"[{\"bucket\":\"docs\",\"policy\":{}}]", false},      /* a document that is no string */
+        {"no buckets", .file = "[]", .is_valid = true},
+        {"a bucket with a setting", .file = "[{\"bucket\":\"My_Files\",\"cors\":\"<a/>\"}]",
+         .is_valid = true},
+        {"no closing bracket", .file = "[{\"bucket\":\"docs\"}", .is_valid = false},
+        {"a bucket named ..", .file = "[{\"bucket\":\"..\"}]", .is_valid = false},
+        {"a slash in the bucket's name", .file = "[{\"bucket\":\"a/b\"}]", .is_valid = false},
+        {"an unknown setting", .file = "[{\"bucket\":\"docs\",\"later\":\"<a/>\"}]",
+         .is_valid = false},
+        {"malformed XML", .file = "[{\"bucket\":\"docs\",\"cors\":\"<a>\"}]", .is_valid = false},
+        {"a document that is no string", .file = "[{\"bucket\":\"docs\",\"policy\":{}}]",
+         .is_valid = false},
     };
 
     FOR_EACH (row, rows) {
-        SCOPED_JSON *list = restore_parse_settings(row->name, strlen(row->name));
+        SCOPED_JSON *list = restore_parse_settings(row->file, strlen(row->file));
         ck_row((list != NULL) == row->is_valid);
     }
 }
@@ -161,7 +192,8 @@ END_TEST
  * must not seem to lack its own Deny statements. */
 START_TEST(altered_files_keep_the_properties)
 {
-    SCOPED_JSON *saved = bucket_with("policy", POLICY(ALLOW(BY_TAG) "," DENY(BY_TAG)));
+    SCOPED_JSON *saved =
+        bucket_with("policy", POLICY(ALLOW_WITH(IF_STORED_TAG) "," DENY_WITH(IF_STORED_TAG)));
     unsigned seed = 1;
     for (int round = 0; round < 3000; round++) {
         SCOPED_BUF text = BUF_INIT;
@@ -169,8 +201,11 @@ START_TEST(altered_files_keep_the_properties)
         json_add_value(&text, saved);
         buf_addc(&text, ']');
 
-        size_t at = (size_t)rand_r(&seed) % text.len;
-        text.data[at] = text.data[(size_t)rand_r(&seed) % text.len];
+        size_t to = (size_t)rand_r(&seed) % text.len;
+        size_t from = (size_t)rand_r(&seed) % text.len;
+        text.data[to] = text.data[from];
+
+        /* This returns the description of a broken property, or NULL. */
         ck_assert_pstr_eq(saved_settings_violation(text.data, text.len), NULL);
     }
 }
@@ -179,11 +214,12 @@ END_TEST
 int main(void)
 {
     const TTest *const tests[] = {only_what_has_an_effect_is_saved,
-                                  lost_tags_open_nothing,
+                                  a_policy_that_is_restored_without_tags_allows_nothing_more,
+                                  a_lifecycle_rule_with_a_tag_filter_depends_on_tags,
                                   missing_protection_is_found,
+                                  an_incomplete_copy_saves_only_gains_in_protection,
                                   a_file_is_understood_completely_or_refused,
                                   altered_files_keep_the_properties,
-                                  an_incomplete_copy_saves_only_gains_in_protection,
                                   NULL};
     Suite *suite = suite_create("tool_restore_rules");
     (void)suite_case(suite, "rules", tests);

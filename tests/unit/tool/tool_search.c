@@ -1,5 +1,5 @@
 /*
- * Which names a search finds, and which items a ranking keeps.
+ * Which names a search search_finds, and which items a ranking keeps.
  *
  * A search's text matches a name that contains it, or that matches it as a shell pattern. As a
  * glob, it matches the last components of a path. A hint is the same text on the master, which may
@@ -15,7 +15,7 @@
 #include "tests/unit/suite.h"
 #include "tools/larder/api/search/ranking.h"
 
-static bool finds(const char *text, const char *name)
+static bool search_finds(const char *text, const char *name)
 {
     struct name_filter filter;
     name_filter_init(&filter, text);
@@ -58,7 +58,7 @@ START_TEST(names_match_in_any_spelling)
     };
 
     FOR_EACH (row, rows)
-        ck_row(finds(row->text, row->key) == row->is_found);
+        ck_row(search_finds(row->text, row->key) == row->is_found);
 }
 END_TEST
 
@@ -85,6 +85,20 @@ START_TEST(a_hint_keeps_the_matches_of_a_name_and_of_a_glob)
 }
 END_TEST
 
+enum { PAGE_NAMES = 1000 };
+
+/* Offers a new hint the same key for a complete page, and returns how often it is left out. */
+static unsigned count_left_out(const char *text, const char *key)
+{
+    struct name_hint hint;
+    name_hint_init(&hint, text);
+    unsigned left_out = 0;
+    for (unsigned i = 0; i < PAGE_NAMES; i++)
+        if (!name_hint_admit(&hint, key))
+            left_out++;
+    return left_out;
+}
+
 /* The text is a '*', then `filler` repeatedly, and then `last`. The key consists of the letter 'a',
  * and never matches, so it is kept only if the comparison costs too much or exceeds a limit. */
 START_TEST(a_costly_hint_filters_only_a_part_of_a_page)
@@ -93,53 +107,58 @@ START_TEST(a_costly_hint_filters_only_a_part_of_a_page)
         const char *name;
         char filler, last;
         size_t text_len, key_len;
-        unsigned least, most; /* These limit how many of 1,000 names are left out. */
+        unsigned min_left_out, max_left_out;
     } rows[] = {
-        {"an ordinary pattern", 'a', 'z', 8, 100, 1000, 1000},
-        {"a long pattern and long keys", 'a', 'z', NAME_HINT_MAX, 1000, 1, 20},
-        {"open brackets", '[', 'z', 100, 1000, 0, 0},
-        {"a closed set of brackets", '[', ']', NAME_HINT_MAX, 1000, 0, 0},
-        {"a text above the limit", 'a', 'z', NAME_HINT_MAX + 1, 1, 0, 0},
-        {"a text longer than any key", 'a', 'z', 4000, 1, 0, 0},
-        {"a key above the limit", 'a', 'z', 3, KEY_CAPACITY + 1, 0, 0},
+        {"an ordinary pattern", .filler = 'a', .last = 'z', .text_len = 8, .key_len = 100,
+         .min_left_out = PAGE_NAMES, .max_left_out = PAGE_NAMES},
+        {"a long pattern and long keys", .filler = 'a', .last = 'z', .text_len = NAME_HINT_MAX,
+         .key_len = 1000, .min_left_out = 1, .max_left_out = 20},
+        {"open brackets", .filler = '[', .last = 'z', .text_len = 100, .key_len = 1000,
+         .min_left_out = 0, .max_left_out = 0},
+        {"a closed set of brackets", .filler = '[', .last = ']', .text_len = NAME_HINT_MAX,
+         .key_len = 1000, .min_left_out = 0, .max_left_out = 0},
+        {"a text above the limit", .filler = 'a', .last = 'z', .text_len = NAME_HINT_MAX + 1,
+         .key_len = 1, .min_left_out = 0, .max_left_out = 0},
+        {"a text longer than any key", .filler = 'a', .last = 'z', .text_len = 4000, .key_len = 1,
+         .min_left_out = 0, .max_left_out = 0},
+        {"a key above the limit", .filler = 'a', .last = 'z', .text_len = 3,
+         .key_len = KEY_CAPACITY + 1, .min_left_out = 0, .max_left_out = 0},
     };
     FOR_EACH (row, rows) {
-        char text[4001] = "*", key[KEY_CAPACITY + 2] = "";
+        char text[4001] = "*";
         memset(text + 1, row->filler, row->text_len - 2);
         text[row->text_len - 1] = row->last;
+        char key[KEY_CAPACITY + 2] = "";
         memset(key, 'a', row->key_len);
 
-        struct name_hint hint;
-        unsigned left_out = 0;
-        name_hint_init(&hint, text);
-        for (unsigned i = 0; i < 1000; i++)
-            left_out += !name_hint_admit(&hint, key);
+        unsigned left_out = count_left_out(text, key);
 
-        ck_row(row->least <= left_out && left_out <= row->most);
+        ck_row(left_out >= row->min_left_out);
+        ck_row(left_out <= row->max_left_out);
     }
 }
 END_TEST
 
-START_TEST(a_hint_is_charged_for_its_kind_of_text)
+/* The key matches neither text, so it is kept only after the hint has used up its work. */
+START_TEST(a_long_plain_text_costs_less_than_a_short_text_with_many_brackets)
 {
     static const struct row {
         const char *name, *text;
-        unsigned least, most; /* These limit how many of 1,000 names are left out. */
+        unsigned min_left_out, max_left_out;
     } rows[] = {
-        {"a long plain text", "the quarterly report of the northern branch", 1000, 1000},
-        {"brackets in a closed set", "*[[[[[[[[[[[[[[[[[[[[]", 1, 40},
+        {"a long plain text", .text = "the quarterly report of the northern branch",
+         .min_left_out = PAGE_NAMES, .max_left_out = PAGE_NAMES},
+        {"brackets in a closed set", .text = "*[[[[[[[[[[[[[[[[[[[[]", .min_left_out = 1,
+         .max_left_out = 40},
     };
     char key[101] = "";
     memset(key, 'a', sizeof key - 1);
 
     FOR_EACH (row, rows) {
-        struct name_hint hint;
-        unsigned left_out = 0;
-        name_hint_init(&hint, row->text);
-        for (unsigned i = 0; i < 1000; i++)
-            left_out += !name_hint_admit(&hint, key);
+        unsigned left_out = count_left_out(row->text, key);
 
-        ck_row(row->least <= left_out && left_out <= row->most);
+        ck_row(left_out >= row->min_left_out);
+        ck_row(left_out <= row->max_left_out);
     }
 }
 END_TEST
@@ -189,31 +208,49 @@ START_TEST(the_longest_names_fit)
 {
     static const char *const pieces[] = {"\ufb2c", "\u0344", "\xff", "a"};
     FOR_EACH (piece, pieces) {
-        char name[KEY_CAPACITY + 1], *end = name;
+        char name[KEY_CAPACITY + 1];
+        char *end = name;
         while (end < name + KEY_CAPACITY)
             end = stpcpy(end, *piece);
-        ck_assert(finds(name, name));
-        ck_assert(!finds("*?*?*?*?*?*?*?*?*?*?*?*?*b", name));
+        ck_assert(search_finds(name, name));
+        ck_assert(!search_finds("*?*?*?*?*?*?*?*?*?*?*?*?*b", name));
     }
 }
 END_TEST
 
-START_TEST(ascii_patterns_agree_with_fnmatch)
+static void make_random_pattern(unsigned *seed, char pattern[64])
 {
     static const char *const pieces[] = {"*",     "*",   "?", "[a-B]", "[!a]", "[]-]",
                                          "[^/b]", "\\*", "a", "B",     "/"};
+    char *end = pattern;
+    *end = '\0';
+    for (int left = rand_r(seed) % 6; left > 0; left--)
+        end = stpcpy(end, pieces[rand_r(seed) % ROW_COUNT(pieces)]);
+}
+
+static void make_random_name(unsigned *seed, char name[8])
+{
+    static const char letters[] = "aAbc/]-*";
+    int len = rand_r(seed) % 7;
+    name[len] = '\0';
+    for (int i = len - 1; i >= 0; i--)
+        name[i] = letters[(size_t)rand_r(seed) % strlen(letters)];
+}
+
+START_TEST(ascii_patterns_agree_with_fnmatch)
+{
     unsigned seed = 1;
     for (int round = 0; round < 20000; round++) {
-        char pattern[64] = "", name[8] = "", *end = pattern;
-        for (int left = rand_r(&seed) % 6; left; left--)
-            end = stpcpy(end, pieces[(size_t)rand_r(&seed) % (sizeof pieces / sizeof *pieces)]);
-        for (int left = rand_r(&seed) % 7; left; left--)
-            name[left - 1] = "aAbc/]-*"[rand_r(&seed) % 8];
+        char pattern[64];
+        make_random_pattern(&seed, pattern);
+        char name[8];
+        make_random_name(&seed, name);
 
-        bool expected = strcasestr(name, pattern) ||
-                        (strpbrk(pattern, "*?[") && !fnmatch(pattern, name, FNM_CASEFOLD));
-        if (finds(pattern, name) != expected)
-            ck_abort_msg("'%s' and '%s'", pattern, name);
+        bool contains_text = strcasestr(name, pattern) != NULL;
+        bool has_wildcard = strpbrk(pattern, "*?[") != NULL;
+        bool matches_pattern = has_wildcard && fnmatch(pattern, name, FNM_CASEFOLD) == 0;
+        bool expected = contains_text || matches_pattern;
+        ck_assert_msg(search_finds(pattern, name) == expected, "'%s' and '%s'", pattern, name);
     }
 }
 END_TEST
@@ -223,15 +260,17 @@ static bool is_less(const void *a, const void *b, const void *arg UNUSED)
     return *(const size_t *)a < *(const size_t *)b;
 }
 
-/* COUNT is prime, so each step gives another order of the same numbers. */
-START_TEST(a_ranking_keeps_the_first_items)
+/* COUNT is prime, so each step gives another order of the numbers from 0 to COUNT - 1. */
+START_TEST(a_ranking_keeps_the_smallest_items_up_to_its_limit)
 {
     enum { COUNT = 23 };
     for (size_t step = 1; step < COUNT; step++)
         for (size_t limit = 1; limit <= COUNT + 1; limit++) {
             struct ranking ranking = {.limit = limit, .precedes = is_less};
-            for (size_t i = 1; i <= COUNT; i++)
-                ck_assert(ranking_add(&ranking, &(size_t){i * step % COUNT}, sizeof i));
+            for (size_t i = 1; i <= COUNT; i++) {
+                size_t number = i * step % COUNT;
+                ck_assert(ranking_add(&ranking, &number, sizeof number));
+            }
             ranking_sort(&ranking);
 
             ck_assert(ranking.has_dropped == (limit < COUNT));
@@ -246,15 +285,15 @@ END_TEST
 int main(void)
 {
     const TTest *const tests[] = {names_match_in_any_spelling,
+                                  a_hint_keeps_the_matches_of_a_name_and_of_a_glob,
+                                  a_costly_hint_filters_only_a_part_of_a_page,
+                                  a_long_plain_text_costs_less_than_a_short_text_with_many_brackets,
                                   a_glob_matches_the_last_components,
                                   the_longest_names_fit,
                                   ascii_patterns_agree_with_fnmatch,
-                                  a_ranking_keeps_the_first_items,
-                                  a_hint_keeps_the_matches_of_a_name_and_of_a_glob,
-                                  a_costly_hint_filters_only_a_part_of_a_page,
-                                  a_hint_is_charged_for_its_kind_of_text,
+                                  a_ranking_keeps_the_smallest_items_up_to_its_limit,
                                   NULL};
-    Suite *suite = suite_create("search");
+    Suite *suite = suite_create("tool_search");
     suite_case(suite, "search", tests);
     return suite_run(suite);
 }

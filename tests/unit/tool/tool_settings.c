@@ -5,7 +5,7 @@
  * recipients. Each recipient also reads its "own file", whose lines an argument overrides. Some
  * settings are remembered by the machine's membership record on its disks, or by the roster, which
  * is the store's list of machines. A start's "choice" is the value that this machine's sources
- * give.
+ * add_source.
  */
 #include <string.h>
 
@@ -25,98 +25,131 @@ enum store {
     NO_MASTER   /* This machine runs only volume servers. */
 };
 
-enum ignored { NONE, OPTION, OWN_LINE }; /* Which source is reported as having no effect. */
+/* Which source is reported as having no effect. */
+enum ignored { IGNORES_NOTHING, IGNORES_OPTION, IGNORES_OWN_LINE };
 
 static const struct row {
     const char *name, *setting;
-    /* The result. `text` is NULL for the default. */
-    const char *text;
-    enum setting_origin origin;
-    enum ignored ignored;
-    /* The sources: the command line, the file of --config, the recipient's own file, the
-     * environment, and the record or the roster. */
-    const char *option, *line, *own_line, *variable, *remembered;
+    const char *option;     /* The value on the command line. */
+    const char *line;       /* The value in the file of --config. */
+    const char *own_line;   /* The value in the recipient's own file. */
+    const char *variable;   /* The value in the environment. */
+    const char *remembered; /* The value in the membership record or the roster. */
     enum store store;
     enum recipient to;  /* The recipient, if it is not the setting's usual one. */
     bool is_dropped;    /* `larder config unset` has dropped the setting. */
     bool is_from_minio; /* The record has the flag `minio_openid_full`. */
-    bool is_omitted;    /* The recipient must get no argument, although there is a text. */
+    struct {
+        const char *text; /* The value, or NULL for the default. */
+        enum setting_origin origin;
+        enum ignored ignored;
+        bool is_omitted; /* The recipient must get no argument, although there is a text. */
+    } expected;
 } rows[] = {
-    {"no source", "cache", NULL, .origin = FROM_DEFAULT},
-    {"a line", "cache", "8M", FROM_FILE, .line = "8M"},
-    {"the own file", "cache", "9M", FROM_FILE, .own_line = "9M", .is_omitted = true},
-    {"both files", "cache", "8M", FROM_FILE, OWN_LINE, .line = "8M", .own_line = "9M"},
-    {"both files agree", "cache", "8M", FROM_FILE, .line = "8M", .own_line = "8M"},
-    {"another name there", "master-reserve", "1M", FROM_FILE, .own_line = "1M", .is_omitted = true},
-    {"one of two recipients", "threads", "1", FROM_FILE, .own_line = "1", .to = TO_VOLUMES,
-     .is_omitted = true},
-    {"a list", "cors", "a,b", FROM_FILE, .line = " a, 'b',"},
-    {"an option and a line", "log-level", "info", FROM_COMMAND_LINE, .option = "info",
-     .line = "error"},
+    {"no source", .setting = "cache", .expected = {.text = NULL, .origin = FROM_DEFAULT}},
+    {"a line", .setting = "cache", .line = "8M", .expected = {.text = "8M", .origin = FROM_FILE}},
+    {"the own file", .setting = "cache", .own_line = "9M",
+     .expected = {.text = "9M", .origin = FROM_FILE, .is_omitted = true}},
+    {"both files", .setting = "cache", .line = "8M", .own_line = "9M",
+     .expected = {.text = "8M", .origin = FROM_FILE, .ignored = IGNORES_OWN_LINE}},
+    {"both files agree", .setting = "cache", .line = "8M", .own_line = "8M",
+     .expected = {.text = "8M", .origin = FROM_FILE}},
+    {"another name there", .setting = "master-reserve", .own_line = "1M",
+     .expected = {.text = "1M", .origin = FROM_FILE, .is_omitted = true}},
+    {"one of two recipients", .setting = "threads", .own_line = "1", .to = TO_VOLUMES,
+     .expected = {.text = "1", .origin = FROM_FILE, .is_omitted = true}},
+    {"a list", .setting = "cors", .line = " a, 'b',",
+     .expected = {.text = "a,b", .origin = FROM_FILE}},
+    {"an option and a line", .setting = "log-level", .option = "info", .line = "error",
+     .expected = {.text = "info", .origin = FROM_COMMAND_LINE}},
 
-    {"a preset", "log-level", "warn", FROM_DEFAULT, OWN_LINE, .own_line = "info", .to = TO_MASTER},
-    {"a shared preset", "overwrite", "true", FROM_DEFAULT, OWN_LINE, .own_line = "false"},
-    {"a completed default", "zone", "host", FROM_DEFAULT, OWN_LINE, .own_line = "rack"},
-    {"a remembered zone", "zone", "one", FROM_DISK, OWN_LINE, .own_line = "two",
-     .remembered = "one"},
-    {"a given zone", "zone", "one", FROM_FILE, .line = "one", .remembered = "one"},
-    {"no file in use", "tls-ca", "none", FROM_DEFAULT, .is_omitted = true},
-    {"only the own file names one", "tls-ca", "ca", FROM_FILE, .own_line = "ca", .to = TO_MASTER,
-     .is_omitted = true},
+    {"a preset", .setting = "log-level", .own_line = "info", .to = TO_MASTER,
+     .expected = {.text = "warn", .origin = FROM_DEFAULT, .ignored = IGNORES_OWN_LINE}},
+    {"a shared preset", .setting = "overwrite", .own_line = "false",
+     .expected = {.text = "true", .origin = FROM_DEFAULT, .ignored = IGNORES_OWN_LINE}},
+    {"a completed default", .setting = "zone", .own_line = "rack",
+     .expected = {.text = "host", .origin = FROM_DEFAULT, .ignored = IGNORES_OWN_LINE}},
+    {"a remembered zone", .setting = "zone", .own_line = "two", .remembered = "one",
+     .expected = {.text = "one", .origin = FROM_DISK, .ignored = IGNORES_OWN_LINE}},
+    {"a given zone", .setting = "zone", .line = "one", .remembered = "one",
+     .expected = {.text = "one", .origin = FROM_FILE}},
+    {"no file in use", .setting = "tls-ca",
+     .expected = {.text = "none", .origin = FROM_DEFAULT, .is_omitted = true}},
+    {"only the own file names one", .setting = "tls-ca", .own_line = "ca", .to = TO_MASTER,
+     .expected = {.text = "ca", .origin = FROM_FILE, .is_omitted = true}},
 
-    {"declared by the variable", "encrypted-disks", "true", FROM_VARIABLE, .variable = "true"},
-    {"denied by the option", "encrypted-disks", "false", FROM_COMMAND_LINE, .option = "false",
-     .variable = "true", .is_omitted = true},
-    {"denied by the own file", "encrypted-disks", "false", FROM_FILE, .own_line = "false",
-     .variable = "true", .is_omitted = true},
-    {"declared despite the option", "encrypted-disks", "true", FROM_FILE, OPTION, .option = "false",
-     .own_line = "true", .is_omitted = true},
+    {"declared by the variable", .setting = "encrypted-disks", .variable = "true",
+     .expected = {.text = "true", .origin = FROM_VARIABLE}},
+    {"denied by the option", .setting = "encrypted-disks", .option = "false", .variable = "true",
+     .expected = {.text = "false", .origin = FROM_COMMAND_LINE, .is_omitted = true}},
+    {"denied by the own file", .setting = "encrypted-disks", .own_line = "false",
+     .variable = "true", .expected = {.text = "false", .origin = FROM_FILE, .is_omitted = true}},
+    {"declared despite the option", .setting = "encrypted-disks", .option = "false",
+     .own_line = "true",
+     .expected =
+         {.text = "true", .origin = FROM_FILE, .ignored = IGNORES_OPTION, .is_omitted = true}},
 
-    {"OpenID is off", "minio-openid", "false", .origin = FROM_DEFAULT},
-    {"OpenID by the option", "minio-openid", "true", FROM_COMMAND_LINE, .option = "true",
-     .variable = "false"},
-    {"OpenID by the variable", "minio-openid", "true", FROM_VARIABLE, OPTION, .option = "false",
-     .variable = "true"},
-    {"OpenID by the record", "minio-openid", "true", FROM_DEFAULT, .is_from_minio = true},
-    {"no issuer", "oidc-claim", NULL, FROM_DEFAULT, OPTION, .option = "roles"},
-    {"an empty issuer", "oidc-issuer", "", FROM_COMMAND_LINE, .option = "", .is_omitted = true},
+    {"OpenID is off", .setting = "minio-openid",
+     .expected = {.text = "false", .origin = FROM_DEFAULT}},
+    {"OpenID by the option", .setting = "minio-openid", .option = "true", .variable = "false",
+     .expected = {.text = "true", .origin = FROM_COMMAND_LINE}},
+    {"OpenID by the variable", .setting = "minio-openid", .option = "false", .variable = "true",
+     .expected = {.text = "true", .origin = FROM_VARIABLE, .ignored = IGNORES_OPTION}},
+    {"OpenID by the record", .setting = "minio-openid", .is_from_minio = true,
+     .expected = {.text = "true", .origin = FROM_DEFAULT}},
+    {"no issuer", .setting = "oidc-claim", .option = "roles",
+     .expected = {.text = NULL, .origin = FROM_DEFAULT, .ignored = IGNORES_OPTION}},
+    {"an empty issuer", .setting = "oidc-issuer", .option = "",
+     .expected = {.text = "", .origin = FROM_COMMAND_LINE, .is_omitted = true}},
 
-    {"the own file is shared", "cors", "a", FROM_FILE, .own_line = "a", .variable = "b"},
-    {"a variable is shared", "cors", "b", FROM_VARIABLE, .variable = "b"},
-    {"one master forgets", "cors", NULL, FROM_DEFAULT, .remembered = "a", .store = ONE_MASTER},
-    {"a cluster remembers", "cors", "a", FROM_STORE, .remembered = "a", .store = STARTING},
-    {"a new choice", "cors", "b", FROM_FILE, .line = "b", .remembered = "a", .store = STARTING},
-    {"an overridden choice", "cors", "a", FROM_STORE, .line = "b", .remembered = "a",
-     .store = RUNNING},
-    {"dropped by another machine", "cors", "b", FROM_FILE, .own_line = "b", .store = RUNNING,
-     .is_omitted = true},
-    {"dropped here", "cors", NULL, FROM_DEFAULT, .remembered = "a", .store = STARTING,
-     .is_dropped = true},
-    {"a remembered default", "md5sum", "true", FROM_DEFAULT, .remembered = "true",
-     .store = RUNNING},
-    {"a machine without a master", "cors", "a", FROM_STORE, .line = "b", .remembered = "a",
-     .store = NO_MASTER},
-    {"its file for the master", "cors", NULL, FROM_STORE, .own_line = "b", .store = NO_MASTER},
+    {"the own file is shared", .setting = "cors", .own_line = "a", .variable = "b",
+     .expected = {.text = "a", .origin = FROM_FILE}},
+    {"a variable is shared", .setting = "cors", .variable = "b",
+     .expected = {.text = "b", .origin = FROM_VARIABLE}},
+    {"one master forgets", .setting = "cors", .remembered = "a", .store = ONE_MASTER,
+     .expected = {.text = NULL, .origin = FROM_DEFAULT}},
+    {"a cluster remembers", .setting = "cors", .remembered = "a", .store = STARTING,
+     .expected = {.text = "a", .origin = FROM_STORE}},
+    {"a new choice", .setting = "cors", .line = "b", .remembered = "a", .store = STARTING,
+     .expected = {.text = "b", .origin = FROM_FILE}},
+    {"an overridden choice", .setting = "cors", .line = "b", .remembered = "a", .store = RUNNING,
+     .expected = {.text = "a", .origin = FROM_STORE}},
+    {"dropped by another machine", .setting = "cors", .own_line = "b", .store = RUNNING,
+     .expected = {.text = "b", .origin = FROM_FILE, .is_omitted = true}},
+    {"dropped here", .setting = "cors", .remembered = "a", .store = STARTING, .is_dropped = true,
+     .expected = {.text = NULL, .origin = FROM_DEFAULT}},
+    {"a remembered default", .setting = "md5sum", .remembered = "true", .store = RUNNING,
+     .expected = {.text = "true", .origin = FROM_DEFAULT}},
+    {"a machine without a master", .setting = "cors", .line = "b", .remembered = "a",
+     .store = NO_MASTER, .expected = {.text = "a", .origin = FROM_STORE}},
+    {"its file for the master", .setting = "cors", .own_line = "b", .store = NO_MASTER,
+     .expected = {.text = NULL, .origin = FROM_STORE}},
 
-    {"an older store", "client-keys", "false", FROM_STORE, .is_omitted = true},
-    {"one master remembers", "client-keys", "false", FROM_STORE, .remembered = "false",
-     .store = ONE_MASTER},
-    {"reset", "client-keys", "true", FROM_DEFAULT, .remembered = "false", .store = ONE_MASTER,
-     .is_dropped = true},
+    {"an older store", .setting = "client-keys",
+     .expected = {.text = "false", .origin = FROM_STORE, .is_omitted = true}},
+    {"one master remembers", .setting = "client-keys", .remembered = "false", .store = ONE_MASTER,
+     .expected = {.text = "false", .origin = FROM_STORE}},
+    {"reset", .setting = "client-keys", .remembered = "false", .store = ONE_MASTER,
+     .is_dropped = true, .expected = {.text = "true", .origin = FROM_DEFAULT}},
 };
 
 /* Adds the value to a source, unless it is NULL. `file` is NULL for an option or a variable. */
-static void give(struct given **list, const char *name, enum option_kind kind, const char *value,
-                 const char *file)
+static void add_source(struct given **list, const char *name, enum option_kind kind,
+                       const char *value, const char *file)
 {
-    ck_assert(!value || given_add(list, &(struct option_spec){name, .kind = kind}, value, file, 1));
+    if (!value)
+        return;
+    const struct option_spec spec = {name, .kind = kind};
+    ck_assert(given_add(list, &spec, value, file, /* line */ 1));
 }
 
-static void remember(struct membership *members, struct roster *roster, const struct row *row)
+/* Fills in the membership record and the roster for the row's kind of store, with the value that
+ * they describe_store. */
+static void describe_store(struct membership *members, struct roster *roster, const struct row *row)
 {
     static struct roster_machine self = {.id = SELF};
     *roster = (struct roster){.founder = SELF, .machines = &self, .count = row->store != NO_MASTER};
-    if (row->store > ONE_MASTER) {
+    if (row->store == STARTING || row->store == RUNNING || row->store == NO_MASTER) {
         roster->mode = ROSTER_CLUSTER;
         roster->remembers_options = true;
     }
@@ -145,19 +178,27 @@ START_TEST(each_source_has_its_rank)
                                   .has_new_options = row->store != RUNNING,
                                   .dropped = row->is_dropped ? setting : NULL};
         struct given **own_lines = to == TO_VOLUMES ? &machine.volume_lines : &machine.master_lines;
-        give(&options.given, row->setting, setting->kind, row->line, "/server.conf");
-        give(&options.given, row->setting, setting->kind, row->option, NULL);
-        give(own_lines, setting_own_name(setting), setting->kind, row->own_line, "/own.conf");
-        give(&machine.variables, row->setting, OPTION_TEXT, row->variable, NULL);
-        remember(&members, &roster, row);
+        add_source(&options.given, row->setting, setting->kind, row->line, "/server.conf");
+        add_source(&options.given, row->setting, setting->kind, row->option, NULL);
+        add_source(own_lines, setting_own_name(setting), setting->kind, row->own_line, "/own.conf");
+        add_source(&machine.variables, row->setting, OPTION_TEXT, row->variable, NULL);
+        describe_store(&members, &roster, row);
 
         SCOPED_BUF scratch = BUF_INIT;
         struct setting_value value = setting_resolve(&machine, setting, to, &scratch);
-        const struct given *const ignored[] = {[OPTION] = options.given, [OWN_LINE] = *own_lines};
-        ck_row(row->text ? value.text && strcmp(value.text, row->text) == 0 : !value.text);
-        ck_row(value.origin == row->origin);
-        ck_row(value.is_omitted == row->is_omitted);
-        ck_row(value.ignored == ignored[row->ignored]);
+
+        if (row->expected.text) {
+            ck_row(value.text != NULL);
+            ck_row(strcmp(value.text, row->expected.text) == 0);
+        } else {
+            ck_row(value.text == NULL);
+        }
+        ck_row(value.origin == row->expected.origin);
+        ck_row(value.is_omitted == row->expected.is_omitted);
+        const struct given *const sources[] = {[IGNORES_NOTHING] = NULL,
+                                               [IGNORES_OPTION] = options.given,
+                                               [IGNORES_OWN_LINE] = *own_lines};
+        ck_row(value.ignored == sources[row->expected.ignored]);
 
         given_free(options.given);
         given_free(*own_lines);
@@ -166,27 +207,53 @@ START_TEST(each_source_has_its_rank)
 }
 END_TEST
 
-START_TEST(the_table_agrees_with_the_record_and_the_roster)
+START_TEST(every_setting_in_the_membership_record_is_remembered_by_the_disks)
 {
     for (enum setting i = 0; i < SETTINGS; i++)
         ck_assert_int_eq(settings_find(setting_names[i])->memory, BY_DISKS);
+}
+END_TEST
+
+START_TEST(every_option_in_the_roster_belongs_to_the_store)
+{
     for (enum roster_option i = 0; i < ROSTER_OPTIONS; i++)
         ck_assert(setting_belongs_to_store(settings_find(roster_option_names[i])));
+}
+END_TEST
 
-    /* A setting is remembered exactly if the record or the roster has a place for it. */
-    bool has_left_command_line = false;
+static bool has_place_in_record_or_roster(const char *name)
+{
+    for (enum setting i = 0; i < SETTINGS; i++)
+        if (strcmp(setting_names[i], name) == 0)
+            return true;
+    bool is_shared_option = shared_options_find(name) != ROSTER_OPTIONS;
+    return is_shared_option || text_is_one_of("replicas|failover|tls", name);
+}
+
+START_TEST(a_setting_is_remembered_exactly_if_it_has_a_place_in_the_record_or_the_roster)
+{
     for (const struct setting_spec *row = settings_table(); row->name; row++) {
-        bool has_place = shared_options_find(row->name) != ROSTER_OPTIONS ||
-                         text_is_one_of("replicas|failover|tls", row->name);
-        for (enum setting i = 0; i < SETTINGS; i++)
-            has_place |= strcmp(setting_names[i], row->name) == 0;
-        ck_row(has_place == (row->memory != BY_NOTHING));
-
-        /* Names are unique, and the settings that only files accept come last. */
-        ck_row(settings_find(row->name) == row);
-        ck_row(!has_left_command_line || row->scope >= SCOPE_FILES);
-        has_left_command_line = row->scope >= SCOPE_FILES;
+        bool is_remembered = row->memory != BY_NOTHING;
+        ck_row(is_remembered == has_place_in_record_or_roster(row->name));
     }
+}
+END_TEST
+
+START_TEST(the_names_of_the_settings_are_unique)
+{
+    for (const struct setting_spec *row = settings_table(); row->name; row++)
+        ck_row(settings_find(row->name) == row);
+}
+END_TEST
+
+START_TEST(the_settings_that_only_files_accept_come_last)
+{
+    const struct setting_spec *row = settings_table();
+    while (row->name && row->scope < SCOPE_FILES)
+        row++;
+
+    for (; row->name; row++)
+        ck_row(row->scope >= SCOPE_FILES);
 }
 END_TEST
 
@@ -203,9 +270,15 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {each_source_has_its_rank,
-                                  the_table_agrees_with_the_record_and_the_roster,
-                                  the_disks_remember_only_files_and_directories_as_paths, NULL};
+    const TTest *const tests[] = {
+        each_source_has_its_rank,
+        every_setting_in_the_membership_record_is_remembered_by_the_disks,
+        every_option_in_the_roster_belongs_to_the_store,
+        a_setting_is_remembered_exactly_if_it_has_a_place_in_the_record_or_the_roster,
+        the_names_of_the_settings_are_unique,
+        the_settings_that_only_files_accept_come_last,
+        the_disks_remember_only_files_and_directories_as_paths,
+        NULL};
     Suite *suite = suite_create("tool_settings");
     (void)suite_case(suite, "settings", tests);
     return suite_run(suite);

@@ -2,7 +2,7 @@
  * Tests how the console ends uploads, whose pieces arrive in separate requests: it aborts an upload
  * whose pieces stop arriving, limits their number, and remembers those that were stored.
  *
- * upload_begin() gets an upload's ID and size, and upload_end() the HTTP status of its result.
+ * The fixture provides `uploads`, which is an empty set of uploads.
  */
 #include <pthread.h>
 
@@ -11,96 +11,123 @@
 
 enum { PAUSE_MS = 1000 }; /* An upload is aborted if no piece arrives for this long. */
 
-/* Sends "abc" as the piece at `offset` of the upload "id". An accepted piece waits until it is
- * read. */
-static enum upload_outcome feed(struct uploads *all, uint64_t offset)
+enum { PIECE_SIZE = 3, TWO_PIECES = 2 * PIECE_SIZE, EMPTY = 0 }; /* Sizes in bytes. */
+
+static struct uploads *uploads;
+
+static void setup(void)
 {
-    struct buf piece = BUF_INIT, page = BUF_INIT;
-    int status;
-    buf_adds(&piece, "abc");
-    enum upload_outcome outcome = uploads_feed(all, "id", offset, &piece, &status, &page);
-    buf_free(&piece);
-    buf_free(&page);
-    return outcome;
+    uploads = uploads_new(PAUSE_MS);
+    ck_assert_ptr_nonnull(uploads);
 }
 
-static void *feed_first_piece(void *all)
+static void teardown(void)
 {
-    return feed(all, 0) == UPLOAD_UNKNOWN ? NULL : all;
+    uploads_free(uploads);
+}
+
+static struct upload *begin_upload(const char *id, uint64_t size)
+{
+    struct upload *upload = upload_begin(uploads, id, size);
+    ck_assert_ptr_nonnull(upload);
+    return upload;
+}
+
+static void end_with_http_status(struct upload *upload, int status)
+{
+    const struct buf empty_page = BUF_INIT;
+    upload_end(upload, status, &empty_page);
+}
+
+/* Sends "abc" as the piece at `offset`. If the piece is accepted, this waits until it is read. */
+static enum upload_outcome send_piece(const char *id, uint64_t offset)
+{
+    SCOPED_BUF piece = BUF_INIT;
+    buf_adds(&piece, "abc");
+    SCOPED_BUF page = BUF_INIT;
+    int status;
+    return uploads_feed(uploads, id, offset, &piece, &status, &page);
+}
+
+static void *send_first_piece(void *result)
+{
+    enum upload_outcome *outcome = result;
+    *outcome = send_piece("id", 0);
+    return NULL;
 }
 
 START_TEST(an_abandoned_upload_is_aborted)
 {
-    const struct buf page = BUF_INIT;
-    struct uploads *all = uploads_new(PAUSE_MS);
-    struct upload *upload = upload_begin(all, "id", 6);
-    char data[8];
-    pthread_t feeder;
-    void *accepted;
+    struct upload *upload = begin_upload("id", TWO_PIECES);
 
-    ck_assert_int_eq(pthread_create(&feeder, NULL, feed_first_piece, all), 0);
-    ck_assert_int_eq(upload_read(upload, data, sizeof data), 3);
-    ck_assert_mem_eq(data, "abc", 3);
-    ck_assert_int_eq(pthread_join(feeder, &accepted), 0);
-    ck_assert_ptr_nonnull(accepted);
+    /* The first piece arrives, and is read. */
+    pthread_t sender;
+    enum upload_outcome first_outcome;
+    ck_assert_int_eq(pthread_create(&sender, NULL, send_first_piece, &first_outcome), 0);
+    char data[8];
+    ck_assert_int_eq(upload_read(upload, data, sizeof data), PIECE_SIZE);
+    ck_assert_mem_eq(data, "abc", PIECE_SIZE);
+    ck_assert_int_eq(pthread_join(sender, NULL), 0);
+    ck_assert_int_ne(first_outcome, UPLOAD_UNKNOWN);
 
     /* When no second piece arrives, the read fails and a late piece is refused. */
     ck_assert_int_eq(upload_read(upload, data, sizeof data), -1);
-    ck_assert_int_eq(feed(all, 3), UPLOAD_UNKNOWN);
+    ck_assert_int_eq(send_piece("id", PIECE_SIZE), UPLOAD_UNKNOWN);
 
-    upload_end(upload, 502, &page);
-    uploads_free(all);
+    end_with_http_status(upload, 502);
 }
 END_TEST
 
 START_TEST(a_result_that_nobody_collects_frees_its_slot)
 {
-    const struct buf page = BUF_INIT;
-    struct uploads *all = uploads_new(PAUSE_MS);
+    char ids[UPLOADS_MAX][2] = {{0}}; /* "a", "b", and so on. */
     struct upload *last = NULL;
-    char ids[UPLOADS_MAX][2] = {{0}};
-
     for (int i = 0; i < UPLOADS_MAX; i++) {
         ids[i][0] = (char)('a' + i);
-        ck_assert_ptr_nonnull(last = upload_begin(all, ids[i], 6));
+        last = begin_upload(ids[i], TWO_PIECES);
     }
+    ck_assert_ptr_null(upload_begin(uploads, "id", TWO_PIECES));
 
-    /* A new upload is refused until another has ended. */
-    ck_assert_ptr_null(upload_begin(all, "id", 6));
-    upload_end(last, 412, &page);
-    ck_assert_ptr_nonnull(upload_begin(all, "id", 6));
+    /* The result is the response to the next piece, which never arrives. */
+    end_with_http_status(last, 412);
 
-    uploads_free(all);
+    ck_assert_ptr_nonnull(upload_begin(uploads, "id", TWO_PIECES));
+}
+END_TEST
+
+START_TEST(the_id_of_an_upload_in_progress_is_taken)
+{
+    struct upload *upload = begin_upload("id", EMPTY);
+
+    ck_assert_int_eq(uploads_state(uploads, "id"), UPLOAD_BUSY);
+    ck_assert_ptr_null(upload_begin(uploads, "id", EMPTY));
+
+    end_with_http_status(upload, 503);
 }
 END_TEST
 
 START_TEST(only_a_stored_upload_is_remembered)
 {
-    const struct buf page = BUF_INIT;
-    struct uploads *all = uploads_new(PAUSE_MS);
-    struct upload *upload = upload_begin(all, "id", 0);
-    ck_assert_int_eq(uploads_state(all, "id"), UPLOAD_BUSY);
-    ck_assert_ptr_null(upload_begin(all, "id", 0));
-
     /* A failed upload is forgotten, so its ID can be used again. */
-    upload_end(upload, 503, &page);
-    ck_assert_int_eq(uploads_state(all, "id"), UPLOAD_UNKNOWN);
+    struct upload *failed = begin_upload("id", EMPTY);
+    end_with_http_status(failed, 503);
+    ck_assert_int_eq(uploads_state(uploads, "id"), UPLOAD_UNKNOWN);
 
     /* The ID of a stored upload stays taken, because a browser may repeat its request. */
-    upload_end(upload_begin(all, "id", 0), 201, &page);
-    ck_assert_int_eq(uploads_state(all, "id"), UPLOAD_STORED);
-    ck_assert_int_eq(uploads_state(all, ""), UPLOAD_UNKNOWN);
-    ck_assert_ptr_null(upload_begin(all, "id", 0));
-    uploads_free(all);
+    struct upload *stored = begin_upload("id", EMPTY);
+    end_with_http_status(stored, 201);
+    ck_assert_int_eq(uploads_state(uploads, "id"), UPLOAD_STORED);
+    ck_assert_int_eq(uploads_state(uploads, ""), UPLOAD_UNKNOWN);
+    ck_assert_ptr_null(upload_begin(uploads, "id", EMPTY));
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {an_abandoned_upload_is_aborted,
-                                  a_result_that_nobody_collects_frees_its_slot,
-                                  only_a_stored_upload_is_remembered, NULL};
-    Suite *suite = suite_create("tool/uploads");
-    (void)suite_case(suite, "uploads", tests);
+    const TTest *const tests[] = {
+        an_abandoned_upload_is_aborted, a_result_that_nobody_collects_frees_its_slot,
+        the_id_of_an_upload_in_progress_is_taken, only_a_stored_upload_is_remembered, NULL};
+    Suite *suite = suite_create("tool_uploads");
+    tcase_add_checked_fixture(suite_case(suite, "uploads", tests), setup, teardown);
     return suite_run(suite);
 }

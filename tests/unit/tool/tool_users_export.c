@@ -1,4 +1,5 @@
-/* MinIO's exported users, with seeded corruption, and the comparison of policies. */
+/* Tests that a corrupt export of MinIO's users is never misread, and how two policies are
+ * compared. */
 #include "tests/fuzz/users_export_checks.h"
 #include "tests/unit/suite.h"
 
@@ -16,64 +17,99 @@ static unsigned random_below(size_t limit)
  * returns whether the archive is accepted, and appends its content in a canonical form. */
 START_TEST(corruption_is_refused_or_changes_nothing)
 {
-    struct buf archive = BUF_INIT, expected = BUF_INIT, content = BUF_INIT;
+    SCOPED_BUF archive = BUF_INIT;
     pack_lines(&archive, "{\"p\":{\"Statement\":[{\"Effect\":\"Deny\"}]}}\n"
                          "{\"ann\":{\"secretKey\":\"secret\",\"status\":\"enabled\"}}\n"
                          "{\"g\":{\"status\":\"disabled\",\"members\":[\"ann\"]}}\n"
                          "{\"k\":{\"parent\":\"ann\",\"groups\":null,\"sessionPolicy\":null}}\n"
                          "{}\n{\"g\":{\"policy\":\"p\"}}\n{}");
+    SCOPED_BUF expected = BUF_INIT;
     ck_assert(check_archive(&archive, &expected));
 
     for (unsigned round = 0; round < ROUNDS; round++) {
-        char *byte = &archive.data[random_below(archive.len)], old = *byte;
-        *byte = (char)random_below(256);
-        ck_assert(!check_archive(&archive, &content) || buf_equal(&content, &expected));
-        *byte = old;
-        buf_free(&content);
-    }
+        size_t offset = random_below(archive.len);
+        char original = archive.data[offset];
+        archive.data[offset] = (char)random_below(256);
 
-    buf_free(&archive);
-    buf_free(&expected);
+        SCOPED_BUF content = BUF_INIT;
+        bool is_accepted = check_archive(&archive, &content);
+        if (is_accepted)
+            ck_assert(buf_equal(&content, &expected));
+
+        archive.data[offset] = original;
+    }
 }
 END_TEST
 
 /* Writes a policy with actions in any order and with repetitions, and returns their set as a bit
  * mask. It may add a statement for kms: actions, which the comparison must ignore. */
-static unsigned random_policy(struct buf *text)
+static unsigned write_random_policy(struct buf *text)
 {
     static const char *const actions[] = {"s3:Get*", "s3:*", "admin:*"};
-    unsigned set = 0, count = 1 + random_below(4);
-    bool is_list = count > 1 || random_below(2);
-    buf_addf(text, "{\"Statement\":[{\"Action\":%s", is_list ? "[" : "");
-    while (count--) {
-        unsigned action = random_below(3);
+    unsigned count = 1 + random_below(4);
+    bool is_list = count > 1 || random_below(2); /* A single action needs no brackets. */
+
+    buf_adds(text, "{\"Statement\":[{\"Action\":");
+    if (is_list)
+        buf_adds(text, "[");
+    unsigned set = 0;
+    for (unsigned i = 0; i < count; i++) {
+        unsigned action = random_below(sizeof actions / sizeof *actions);
         set |= 1U << action;
-        buf_addf(text, "\"%s\"%s", actions[action], count ? "," : "");
+        if (i > 0)
+            buf_adds(text, ",");
+        buf_addf(text, "\"%s\"", actions[action]);
     }
-    buf_addf(text, "%s}%s]}", is_list ? "]" : "", random_below(2) ? ",{\"Action\":\"kms:*\"}" : "");
+    if (is_list)
+        buf_adds(text, "]");
+    buf_adds(text, "}");
+
+    if (random_below(2))
+        buf_adds(text, ",{\"Action\":\"kms:*\"}");
+    buf_adds(text, "]}");
     return set;
 }
 
 START_TEST(policies_are_equal_if_their_actions_are)
 {
     for (unsigned round = 0; round < ROUNDS; round++) {
-        struct buf first = BUF_INIT, second = BUF_INIT;
-        unsigned a = random_policy(&first), b = random_policy(&second);
-        ck_assert(users_canonical_equal(first.data, second.data) == (a == b));
-        buf_free(&first);
-        buf_free(&second);
+        SCOPED_BUF first = BUF_INIT;
+        SCOPED_BUF second = BUF_INIT;
+        unsigned first_actions = write_random_policy(&first);
+        unsigned second_actions = write_random_policy(&second);
+
+        bool are_equal = users_canonical_equal(buf_text(&first), buf_text(&second));
+
+        ck_assert_int_eq(are_equal, first_actions == second_actions);
     }
-    /* Members' names and the boundaries of items count, and invalid JSON equals nothing. */
+}
+END_TEST
+
+START_TEST(the_same_value_under_another_name_differs)
+{
     ck_assert(!users_canonical_equal("{\"Action\":\"s3:*\"}", "{\"NotAction\":\"s3:*\"}"));
-    ck_assert(!users_canonical_equal("[1,23]", "[12,3]") && !users_canonical_equal("", ""));
+}
+END_TEST
+
+START_TEST(the_same_digits_in_other_items_differ)
+{
+    ck_assert(!users_canonical_equal("[1,23]", "[12,3]"));
+}
+END_TEST
+
+START_TEST(invalid_json_does_not_equal_itself)
+{
+    ck_assert(!users_canonical_equal("", ""));
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {corruption_is_refused_or_changes_nothing,
-                                  policies_are_equal_if_their_actions_are, NULL};
-    Suite *suite = suite_create("users_export");
+    const TTest *const tests[] = {
+        corruption_is_refused_or_changes_nothing,  policies_are_equal_if_their_actions_are,
+        the_same_value_under_another_name_differs, the_same_digits_in_other_items_differ,
+        invalid_json_does_not_equal_itself,        NULL};
+    Suite *suite = suite_create("tool_users_export");
     suite_case(suite, "users_export", tests);
     return suite_run(suite);
 }

@@ -4,42 +4,54 @@
 #include <unistd.h>
 #include <zip.h>
 
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 #include "tools/larder/files/zip_writer.h"
 
-static int file;
+static int archive_fd; /* The file in memory to which the writer sends its archive. */
 
 static bool write_piece(void *arg, const char *data, size_t len)
 {
     const struct zip_writer *zip = arg;
-    return pwrite(file, data, len, (off_t)zip->sent) == (ssize_t)len;
+    return pwrite(archive_fd, data, len, (off_t)zip->sent) == (ssize_t)len;
 }
 
-static void start(struct zip_writer *zip)
+static void start_archive(struct zip_writer *zip)
 {
-    file = memfd_create("archive", 0);
+    archive_fd = memfd_create("archive", 0);
+    ck_assert_int_ge(archive_fd, 0);
     *zip = (struct zip_writer){.send = write_piece, .arg = zip};
 }
 
-/* Adds an entry whose content is its name. */
-static bool add_own_name(struct zip_writer *zip, const char *name)
+static void begin_entry(struct zip_writer *zip, const char *name, uint64_t size)
 {
-    return zip_writer_begin(zip, name, false, strlen(name), 0) &&
-           zip_writer_add(zip, name, strlen(name)) && zip_writer_end(zip);
+    ck_assert(zip_writer_begin(zip, name, /* is_taken */ false, size, /* modified */ 0));
 }
 
-/* Completes and opens the archive, and reads an entry of add_own_name(). */
-static zip_t *finish(struct zip_writer *zip, const char *name)
+static void add_entry(struct zip_writer *zip, const char *name, const char *content)
 {
-    char content[32] = "";
+    begin_entry(zip, name, strlen(content));
+    ck_assert(zip_writer_add(zip, content, strlen(content)));
+    ck_assert(zip_writer_end(zip));
+}
+
+/* Completes the archive, frees the writer, and opens the archive with libzip. */
+static zip_t *finish_and_open(struct zip_writer *zip)
+{
     ck_assert(zip_writer_finish(zip));
     zip_writer_free(zip);
-    zip_t *archive = zip_fdopen(file, 0, NULL);
-    ck_assert(archive);
-    zip_file_t *entry = zip_fopen(archive, name, 0);
-    ck_assert(entry && zip_fread(entry, content, sizeof content - 1) > 0 && !zip_fclose(entry));
-    ck_assert_str_eq(content, name);
+    zip_t *archive = zip_fdopen(archive_fd, 0, NULL);
+    ck_assert_ptr_nonnull(archive);
     return archive;
+}
+
+static void expect_entry(zip_t *archive, const char *name, const char *expected)
+{
+    zip_file_t *entry = zip_fopen(archive, name, 0);
+    ck_assert_ptr_nonnull(entry);
+    char content[32] = "";
+    ck_assert_int_gt(zip_fread(entry, content, sizeof content - 1), 0);
+    ck_assert_int_eq(zip_fclose(entry), 0);
+    ck_assert_str_eq(content, expected);
 }
 
 /* `pattern` is the expected name in the archive, as a pattern of fnmatch(). In an unsafe component,
@@ -48,81 +60,96 @@ static zip_t *finish(struct zip_writer *zip, const char *name)
 START_TEST(names_stay_in_their_folder)
 {
     static const struct {
-        const char *path, *pattern;
+        const char *name, *path, *pattern;
         bool is_empty;
-    } cases[] = {
-        {"a/.b/..c/12:30 é%41", "a/.b/..c/12:30 é%41", false},
-        {"a/", "a/", true},
-        {"a/", "a/00000000~", false},
-        {"", "00000000~", true},
-        {"/a//b", "00000000~/a/00000000~/b", false},
-        {"../a/./..", "*~__/a/*~_/*~__", false},
-        {"../", "*~__/", true},
-        {".. /a", "*~___/a", false},
-        {"..\\a.txt", "*~.._a.txt", false},
-        {"C:/a", "*~C_/a", false},
-        {".\3./a\n", "*~._./*~a_", false},
-        {"\xc0\xae\xff/\xc3", "*~___/*~_", false},
+    } rows[] = {
+        {"a safe path", .path = "a/.b/..c/12:30 é%41", .pattern = "a/.b/..c/12:30 é%41"},
+        {"an empty object with a final slash", .path = "a/", .pattern = "a/", .is_empty = true},
+        {"content under a final slash", .path = "a/", .pattern = "a/00000000~"},
+        {"an empty path", .path = "", .pattern = "00000000~", .is_empty = true},
+        {"empty components", .path = "/a//b", .pattern = "00000000~/a/00000000~/b"},
+        {"components of dots", .path = "../a/./..", .pattern = "*~__/a/*~_/*~__"},
+        {"the parent as a directory", .path = "../", .pattern = "*~__/", .is_empty = true},
+        {"dots and a space", .path = ".. /a", .pattern = "*~___/a"},
+        {"a backslash", .path = "..\\a.txt", .pattern = "*~.._a.txt"},
+        {"a drive letter", .path = "C:/a", .pattern = "*~C_/a"},
+        {"control characters", .path = ".\3./a\n", .pattern = "*~._./*~a_"},
+        {"invalid UTF-8", .path = "\xc0\xae\xff/\xc3", .pattern = "*~___/*~_"},
     };
 
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        SCOPED_BUF name = BUF_INIT;
-        zip_add_safe_name(&name, cases[i].path, cases[i].is_empty, false);
-        ck_assert_msg(!fnmatch(cases[i].pattern, name.data, FNM_PATHNAME), "%zu: %s", i, name.data);
+    FOR_EACH (row, rows) {
+        SCOPED_BUF safe_name = BUF_INIT;
+        zip_add_safe_name(&safe_name, row->path, row->is_empty, /* is_taken */ false);
+        ck_assert_msg(fnmatch(row->pattern, safe_name.data, FNM_PATHNAME) == 0, "%s: %s", row->name,
+                      safe_name.data);
     }
 }
 END_TEST
 
-/* The number of entries also exceeds 65,535, which is the limit without ZIP64. The buffers must
- * stay below 3 MiB. */
 START_TEST(many_entries_take_bounded_memory)
 {
+    enum {
+        ENTRIES = 70000, /* This exceeds 65,535, which is the limit without ZIP64. */
+        BUFFERS_MAX = 3 * 1024 * 1024
+    };
     struct zip_writer zip;
+    start_archive(&zip);
+
     char name[32];
-    bool ok = true;
-
-    start(&zip);
-    for (int i = 0; i < 70000 && ok; i++) {
+    for (int i = 0; i < ENTRIES; i++) {
         (void)snprintf(name, sizeof name, "folder/%d", i);
-        ok = add_own_name(&zip, name);
+        add_entry(&zip, name, /* content */ name);
     }
-    ck_assert(ok && zip.directory.cap + zip.unsent.cap < 3 << 20);
+    ck_assert_uint_lt(zip.directory.cap + zip.unsent.cap, BUFFERS_MAX);
 
-    zip_t *archive = finish(&zip, name);
-    ck_assert_int_eq(zip_get_num_entries(archive, 0), 70000);
+    zip_t *archive = finish_and_open(&zip);
+    ck_assert_int_eq(zip_get_num_entries(archive, 0), ENTRIES);
+    expect_entry(archive, name, /* expected */ name); /* This is the last entry. */
     zip_discard(archive);
 }
 END_TEST
 
-/* Most of the large entry is a hole in the file, which the writer is told that it has sent. */
-START_TEST(sizes_and_offsets_exceed_32_bits)
+/* Writes only the first MiB of the entry. The rest is a hole in the file, which the writer is told
+ * that it has sent. */
+static void add_sparse_entry(struct zip_writer *zip, const char *name, uint64_t size)
 {
-    static const char first[1 << 20];
-    const uint64_t sizes[] = {UINT32_MAX - 1, UINT32_MAX, 5ULL << 30};
+    static const char first_mib[1024 * 1024];
+    begin_entry(zip, name, size);
+    ck_assert(zip_writer_add(zip, first_mib, sizeof first_mib));
+    zip->sent += size - sizeof first_mib;
+    zip->entry.written = size;
+    ck_assert(zip_writer_end(zip));
+}
 
-    for (size_t i = 0; i < sizeof sizes / sizeof *sizes; i++) {
+START_TEST(sizes_and_offsets_may_exceed_32_bits)
+{
+    static const uint64_t sizes[] = {UINT32_MAX - 1, UINT32_MAX, 5ULL << 30};
+
+    FOR_EACH (size, sizes) {
         struct zip_writer zip;
-        zip_stat_t large;
-        start(&zip);
-        ck_assert(zip_writer_begin(&zip, "large", false, sizes[i], 0) &&
-                  zip_writer_add(&zip, first, sizeof first));
-        zip.sent += sizes[i] - sizeof first;
-        zip.entry.written = sizes[i];
-        ck_assert(zip_writer_end(&zip) && add_own_name(&zip, "after"));
+        start_archive(&zip);
+        add_sparse_entry(&zip, "large", *size);
+        add_entry(&zip, "after", "after");
 
-        zip_t *archive = finish(&zip, "after");
-        ck_assert(!zip_stat(archive, "large", 0, &large) && large.size == sizes[i]);
+        zip_t *archive = finish_and_open(&zip);
+        expect_entry(archive, "after", "after");
+        zip_stat_t large;
+        ck_assert_int_eq(zip_stat(archive, "large", 0, &large), 0);
+        ck_assert_uint_eq(large.size, *size);
         zip_discard(archive);
     }
 }
 END_TEST
 
-/* The entry is announced with two bytes, but gets only one. */
-START_TEST(a_short_entry_fails)
+START_TEST(an_entry_that_is_shorter_than_announced_fails_with_a_reason)
 {
     struct zip_writer zip = {0};
-    ck_assert(zip_writer_begin(&zip, "a", false, 2, 0) && zip_writer_add(&zip, "x", 1));
-    ck_assert(!zip_writer_end(&zip) && zip.why.len);
+    begin_entry(&zip, "a", /* size */ 2);
+    ck_assert(zip_writer_add(&zip, "x", 1));
+
+    ck_assert(!zip_writer_end(&zip));
+
+    ck_assert_uint_gt(zip.why.len, 0);
     zip_writer_free(&zip);
 }
 END_TEST
@@ -130,8 +157,10 @@ END_TEST
 int main(void)
 {
     const TTest *const tests[] = {names_stay_in_their_folder, many_entries_take_bounded_memory,
-                                  sizes_and_offsets_exceed_32_bits, a_short_entry_fails, NULL};
-    Suite *suite = suite_create("tool/zip_writer");
+                                  sizes_and_offsets_may_exceed_32_bits,
+                                  an_entry_that_is_shorter_than_announced_fails_with_a_reason,
+                                  NULL};
+    Suite *suite = suite_create("tool_zip_writer");
     (void)suite_case(suite, "writer", tests);
     return suite_run(suite);
 }
