@@ -12,10 +12,11 @@
 #include <string.h>
 
 #include "common/base/loop.h"
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 #include "volume/objects/attribute_fields.h"
 
 enum { ROUNDS = 2000, INODE_VALUE_MAX = 60 };
+enum { WITHOUT_EPOCH = false, WITH_EPOCH = true };
 
 static void random_md5(unsigned *seed, char md5[MD5_HEX + 1])
 {
@@ -33,81 +34,138 @@ static uint64_t random_number(unsigned *seed)
     return number >> rand_r(seed) % 64;
 }
 
+/* Parses the text form. */
 static struct store_attributes parse(const char *text)
 {
     char copy[COMPACT_ATTRIBUTE_SIZE];
     struct store_attributes attributes = {0};
     (void)snprintf(copy, sizeof copy, "%s", text);
-    attribute_fields_parse(compact_attribute_split(copy), true, &attributes);
+    attribute_fields_parse(compact_attribute_split(copy), /* compact */ true, &attributes);
     return attributes;
 }
 
-START_TEST(test_written_attribute_fits_the_inode_and_is_read_back)
+static void expect_round_trip(const char *md5, uint64_t size, bool has_epoch)
+{
+    char text[COMPACT_ATTRIBUTE_SIZE];
+    uint64_t before_ms = loop_wall_ms();
+    ck_assert(compact_attribute_format(text, md5, size, has_epoch));
+    ck_assert_uint_le(strlen(text), INODE_VALUE_MAX);
+
+    struct store_attributes got = parse(text);
+    ck_assert(!got.malformed);
+    ck_assert_str_eq(got.md5, md5);
+    ck_assert(got.has_size);
+    ck_assert_uint_eq(got.size, size);
+    ck_assert_int_eq(got.no_epoch, !has_epoch);
+    ck_assert_uint_ge(got.created, before_ms);
+    ck_assert_uint_le(got.created, loop_wall_ms());
+}
+
+/* An attribute needs an MD5, and a size within the limit. */
+static void check_size(const char *md5, uint64_t size, bool has_epoch)
+{
+    char text[COMPACT_ATTRIBUTE_SIZE];
+    ck_assert(!compact_attribute_format(text, /* md5 */ "", size, has_epoch));
+    if (size <= COMPACT_OBJECT_MAX)
+        expect_round_trip(md5, size, has_epoch);
+    else
+        ck_assert(!compact_attribute_format(text, md5, size, has_epoch));
+}
+
+START_TEST(an_attribute_within_the_size_limit_fits_the_inode_and_is_read_back)
 {
     unsigned seed = 1;
+    char md5[MD5_HEX + 1];
+    random_md5(&seed, md5);
+    check_size(md5, COMPACT_OBJECT_MAX, WITHOUT_EPOCH);
+    check_size(md5, COMPACT_OBJECT_MAX, WITH_EPOCH);
+    check_size(md5, COMPACT_OBJECT_MAX + 1, WITHOUT_EPOCH);
+    check_size(md5, COMPACT_OBJECT_MAX + 1, WITH_EPOCH);
+
     for (unsigned round = 0; round < ROUNDS; round++) {
-        char md5[MD5_HEX + 1], text[COMPACT_ATTRIBUTE_SIZE];
         random_md5(&seed, md5);
-        /* The first rounds have the largest size that is allowed, and one byte more. */
-        uint64_t size = round < 4 ? COMPACT_OBJECT_MAX + round / 2 : random_number(&seed);
-        uint64_t before_ms = loop_wall_ms();
-        bool has_epoch = round % 2;
-
-        /* An attribute needs an MD5, and a size within the limit. */
-        ck_assert(!compact_attribute_format(text, "", size, has_epoch));
-        bool written = compact_attribute_format(text, md5, size, has_epoch);
-        ck_assert(written == (size <= COMPACT_OBJECT_MAX));
-        if (!written)
-            continue;
-
-        ck_assert_uint_le(strlen(text), INODE_VALUE_MAX);
-        struct store_attributes got = parse(text);
-        ck_assert_str_eq(got.md5, md5);
-        ck_assert(!got.malformed && got.has_size && got.size == size && got.no_epoch != has_epoch);
-        ck_assert(got.created >= before_ms && got.created <= loop_wall_ms());
+        uint64_t size = random_number(&seed);
+        check_size(md5, size, WITHOUT_EPOCH);
+        check_size(md5, size, WITH_EPOCH);
     }
 }
 END_TEST
 
-START_TEST(test_numbers_above_int64_are_rejected_and_more_fields_ignored)
+/* A size above INT64_MAX makes the attribute malformed. Such a creation time only becomes unknown.
+ */
+static void check_numbers(const char *md5, uint64_t size, uint64_t created, const char *more_fields)
+{
+    char text[COMPACT_ATTRIBUTE_SIZE];
+    (void)snprintf(text, sizeof text, "%s %" PRIu64 " %" PRIu64 "%s", md5, size, created,
+                   more_fields);
+
+    struct store_attributes got = parse(text);
+
+    ck_assert_msg(got.malformed == (size > INT64_MAX), "%s", text);
+    if (!got.malformed)
+        ck_assert_uint_eq(got.size, size);
+    ck_assert_uint_eq(got.created, created > INT64_MAX ? 0 : created);
+}
+
+START_TEST(numbers_above_int64_are_rejected_and_more_fields_are_ignored)
 {
     unsigned seed = 2;
     for (unsigned round = 0; round < ROUNDS; round++) {
-        char md5[MD5_HEX + 1], text[COMPACT_ATTRIBUTE_SIZE];
+        char md5[MD5_HEX + 1];
         random_md5(&seed, md5);
-        uint64_t size = random_number(&seed), created = random_number(&seed);
-        (void)snprintf(text, sizeof text, "%s %" PRIu64 " %" PRIu64 "%s", md5, size, created,
-                       round % 2 ? " 7 more" : "");
+        uint64_t size = random_number(&seed);
+        uint64_t created = random_number(&seed);
 
-        struct store_attributes got = parse(text);
-        ck_assert_msg(got.malformed == (size > INT64_MAX), "%s", text);
-        ck_assert_msg(got.malformed || got.size == size, "%s", text);
-        ck_assert_uint_eq(got.created, created > INT64_MAX ? 0 : created);
+        check_numbers(md5, size, created, "");
+        check_numbers(md5, size, created, " 7 more");
     }
 }
 END_TEST
 
+/* Writes a valid text form, with a random MD5 and size, and with or without an epoch. */
+static void random_text(unsigned *seed, char text[COMPACT_ATTRIBUTE_SIZE])
+{
+    char md5[MD5_HEX + 1];
+    random_md5(seed, md5);
+    uint64_t size = random_number(seed) % (COMPACT_OBJECT_MAX + 1);
+    bool has_epoch = rand_r(seed) % 2;
+    ck_assert(compact_attribute_format(text, md5, size, has_epoch));
+}
+
 /* A bad MD5 or size makes the attribute malformed. A bad creation time only becomes unknown. */
-START_TEST(test_corrupt_and_truncated_attributes)
+START_TEST(an_invalid_character_is_never_accepted)
 {
     static const char invalid[] = "gG-+.,/:@`\t\r\n\x10\x7f\x80\xff";
     unsigned seed = 3;
     for (unsigned round = 0; round < ROUNDS; round++) {
-        char md5[MD5_HEX + 1], text[COMPACT_ATTRIBUTE_SIZE];
-        random_md5(&seed, md5);
-        ck_assert(compact_attribute_format(text, md5, random_number(&seed) % COMPACT_OBJECT_MAX,
-                                           round % 2));
-
+        char text[COMPACT_ATTRIBUTE_SIZE];
+        random_text(&seed, text);
         size_t size_end = (size_t)(strrchr(text, ' ') - text);
-        size_t at = (size_t)rand_r(&seed) % strlen(text);
-        text[at] = invalid[(size_t)rand_r(&seed) % strlen(invalid)];
-        struct store_attributes got = parse(text);
-        ck_assert_msg(got.malformed == (at <= size_end), "%s", text);
-        ck_assert_msg(got.malformed || !got.created, "%s", text);
+        size_t offset = (size_t)rand_r(&seed) % strlen(text);
+        text[offset] = invalid[(size_t)rand_r(&seed) % strlen(invalid)];
 
-        /* A truncated attribute is malformed unless its size has begun. */
-        text[at] = '\0';
-        ck_assert_msg(parse(text).malformed == (at <= MD5_HEX + 1), "%s", text);
+        struct store_attributes got = parse(text);
+
+        ck_assert_msg(got.malformed == (offset <= size_end), "%s", text);
+        if (!got.malformed)
+            ck_assert_msg(got.created == 0, "%s", text);
+    }
+}
+END_TEST
+
+START_TEST(a_truncated_text_is_malformed_unless_its_size_has_begun)
+{
+    enum { SIZE_OFFSET = MD5_HEX + 1 };
+    unsigned seed = 3;
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        char text[COMPACT_ATTRIBUTE_SIZE];
+        random_text(&seed, text);
+        size_t len = (size_t)rand_r(&seed) % strlen(text);
+        text[len] = '\0';
+
+        struct store_attributes got = parse(text);
+
+        ck_assert_msg(got.malformed == (len <= SIZE_OFFSET), "%s", text);
     }
 }
 END_TEST
@@ -118,7 +176,7 @@ END_TEST
 /* These bytes are on disks, so they must never change. They are a zero, the algorithm (1 for
  * CRC32), the MD5 in 16 bytes, the size in 3, the creation time in 6, the checksum in 4, and the
  * Content-Type. Numbers are big-endian. */
-START_TEST(test_layout_of_the_packed_form)
+START_TEST(the_layout_of_the_packed_form_is_fixed)
 {
     static const char expected[] =
         "\0\1\x5d\x41\x40\x2a\xbc\x4b\x2a\x76\xb9\x71\x9d\x91\x10\x17\xc5"
@@ -129,82 +187,111 @@ START_TEST(test_layout_of_the_packed_form)
 }
 END_TEST
 
-START_TEST(test_every_checksum_is_packed_with_any_type_that_fits)
-{
-    static const struct {
-        const char *headers;
-        size_t type_max; /* What 27 fixed bytes and the checksum leave of the 60. */
-    } cases[] = {{CRC32, 29},
-                 {"Larder-Checksum: CRC32C AAAAAA==\n", 29},
-                 {"Larder-Checksum: CRC64NVME rosUhgp5mIg=\n", 25},
-                 {"Larder-Checksum: SHA1 qvTGHdzF6KLavt4PO0gs2a6pQ00=\n", 13},
-                 {"Larder-Checksum: SHA256 LPJNul+wow4m6DsqxbninhsWHlwfp0JecwQzYpOLmCQ=\n", 1}};
+static const struct algorithm {
+    const char *header;
+    int number;      /* Its number in the packed form. */
+    size_t type_max; /* What 27 fixed bytes and the checksum leave of the 60. */
+} algorithms[] = {
+    {.header = CRC32, .number = 1, .type_max = 29},
+    {.header = "Larder-Checksum: CRC32C AAAAAA==\n", .number = 2, .type_max = 29},
+    {.header = "Larder-Checksum: CRC64NVME rosUhgp5mIg=\n", .number = 3, .type_max = 25},
+    {.header = "Larder-Checksum: SHA1 qvTGHdzF6KLavt4PO0gs2a6pQ00=\n", .number = 4, .type_max = 13},
+    {.header = "Larder-Checksum: SHA256 LPJNul+wow4m6DsqxbninhsWHlwfp0JecwQzYpOLmCQ=\n",
+     .number = 5,
+     .type_max = 1},
+};
 
+START_TEST(every_checksum_is_packed_with_any_type_that_fits)
+{
+    enum { ALGORITHM_BITS = 127 }; /* The top bit of the second byte is for the epoch. */
+    const struct algorithm *algorithm = &algorithms[_i];
     unsigned seed = 4;
     for (unsigned round = 0; round < ROUNDS; round++) {
-        char md5[MD5_HEX + 1], text[COMPACT_ATTRIBUTE_SIZE], value[COMPACT_INODE_MAX],
-            type[40] = "";
-        struct compact_content got;
+        char type[40] = "";
         size_t type_len = (size_t)rand_r(&seed) % sizeof type;
         memset(type, 't', type_len);
-        random_md5(&seed, md5);
-        ck_assert(compact_attribute_format(
-            text, md5, random_number(&seed) % (COMPACT_OBJECT_MAX + 1), round % 2));
+        char text[COMPACT_ATTRIBUTE_SIZE];
+        random_text(&seed, text);
 
-        size_t len = compact_attribute_pack(value, text, type, cases[round % 5].headers);
-        ck_assert((len > 0) == (type_len <= cases[round % 5].type_max));
-        if (!len)
+        char value[COMPACT_INODE_MAX];
+        size_t len = compact_attribute_pack(value, text, type, algorithm->header);
+        if (type_len > algorithm->type_max) {
+            ck_assert_uint_eq(len, 0);
             continue;
+        }
+        ck_assert_uint_gt(len, 0);
+        ck_assert_uint_le(len, INODE_VALUE_MAX);
+        ck_assert_int_eq(value[0], 0);
+        ck_assert_int_eq(value[1] & ALGORITHM_BITS, algorithm->number);
 
-        /* The second byte numbers the algorithms in the order of `cases`. Its top bit is for the
-         * epoch. */
-        ck_assert(len <= INODE_VALUE_MAX && value[0] == '\0' && (value[1] & 127) == 1 + round % 5);
+        /* Decoding gives everything back. */
+        struct compact_content got;
         compact_attribute_decode(&got, value, len);
         ck_assert(got.packed);
         ck_assert_str_eq(got.text, text);
         ck_assert_str_eq(got.type, type);
-        ck_assert_str_eq(got.headers, cases[round % 5].headers);
+        ck_assert_str_eq(got.headers, algorithm->header);
 
-        /* A truncated attribute is malformed, and yields no headers. */
-        compact_attribute_decode(&got, value, 1 + (size_t)rand_r(&seed) % (len - type_len - 1));
-        ck_assert(got.packed && parse(got.text).malformed && !got.headers[0]);
+        /* An attribute that is cut off within the part before the type is malformed, and yields no
+         * headers. */
+        size_t type_offset = len - type_len;
+        size_t truncated_len = 1 + (size_t)rand_r(&seed) % (type_offset - 1);
+        compact_attribute_decode(&got, value, truncated_len);
+        ck_assert(got.packed);
+        ck_assert(parse(got.text).malformed);
+        ck_assert_str_eq(got.headers, "");
     }
 }
 END_TEST
 
 /* The headers must be exactly one checksum of the complete object, in its canonical spelling. */
-START_TEST(test_other_headers_and_large_numbers_are_not_packed)
+START_TEST(other_headers_are_not_packed)
 {
-    static const char *const headers[] = {"",
-                                          "Expires: 0\n",
-                                          (CRC32 "x-amz-meta-a: b\n"),
-                                          ("x-amz-meta-a: b\n" CRC32),
-                                          "Larder-Checksum: CRC32\n",
-                                          "Larder-Checksum: CRC32 FULL_OBJECT\n",
-                                          "Larder-Checksum: CRC32 y/Q5Jg==-1\n", /* of parts */
-                                          "Larder-Checksum: CRC32 y/Q5Jh==\n",   /* stray bits */
-                                          "Larder-Checksum: CRC32 y/Q5JgAA\n",   /* too long */
-                                          "Larder-Checksum: CRC16 y/Q5Jg==\n"};
+    static const struct {
+        const char *name, *headers;
+    } rows[] = {
+        {"no headers", ""},
+        {"only another header", "Expires: 0\n"},
+        {"a header after the checksum", CRC32 "x-amz-meta-a: b\n"},
+        {"a header before the checksum", "x-amz-meta-a: b\n" CRC32},
+        {"no value", "Larder-Checksum: CRC32\n"},
+        {"a type instead of a value", "Larder-Checksum: CRC32 FULL_OBJECT\n"},
+        {"a checksum of parts", "Larder-Checksum: CRC32 y/Q5Jg==-1\n"},
+        {"stray bits in the base64", "Larder-Checksum: CRC32 y/Q5Jh==\n"},
+        {"a value that is too long", "Larder-Checksum: CRC32 y/Q5JgAA\n"},
+        {"an unknown algorithm", "Larder-Checksum: CRC16 y/Q5Jg==\n"},
+    };
 
+    FOR_EACH (row, rows) {
+        char value[COMPACT_INODE_MAX];
+        ck_row(compact_attribute_pack(value, TEXT, /* type */ "", row->headers) == 0);
+    }
+}
+END_TEST
+
+START_TEST(a_creation_time_above_48_bits_is_not_packed)
+{
+    const char *text = MD5_OF_EMPTY " 0 281474976710656"; /* The time is 2^48. */
     char value[COMPACT_INODE_MAX];
-    for (size_t i = 0; i < sizeof headers / sizeof *headers; i++)
-        ck_assert_msg(!compact_attribute_pack(value, TEXT, "", headers[i]), "%s", headers[i]);
 
-    /* This creation time needs more than 48 bits. */
-    ck_assert(!compact_attribute_pack(value, MD5_OF_EMPTY " 0 281474976710656", "", CRC32));
+    ck_assert_uint_eq(compact_attribute_pack(value, text, /* type */ "", CRC32), 0);
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {test_written_attribute_fits_the_inode_and_is_read_back,
-                                  test_numbers_above_int64_are_rejected_and_more_fields_ignored,
-                                  test_corrupt_and_truncated_attributes,
-                                  test_layout_of_the_packed_form,
-                                  test_every_checksum_is_packed_with_any_type_that_fits,
-                                  test_other_headers_and_large_numbers_are_not_packed,
-                                  NULL};
-    Suite *suite = suite_create("attribute_fields");
-    suite_case(suite, "compact", tests);
+    const TTest *const tests[] = {
+        an_attribute_within_the_size_limit_fits_the_inode_and_is_read_back,
+        numbers_above_int64_are_rejected_and_more_fields_are_ignored,
+        an_invalid_character_is_never_accepted,
+        a_truncated_text_is_malformed_unless_its_size_has_begun,
+        the_layout_of_the_packed_form_is_fixed,
+        other_headers_are_not_packed,
+        a_creation_time_above_48_bits_is_not_packed,
+        NULL};
+    Suite *suite = suite_create("volume_attribute_fields");
+    TCase *tcase = suite_case(suite, "compact", tests);
+    tcase_add_loop_test(tcase, every_checksum_is_packed_with_any_type_that_fits, 0,
+                        ROW_COUNT(algorithms));
     return suite_run(suite);
 }

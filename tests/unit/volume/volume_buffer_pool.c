@@ -1,4 +1,4 @@
-/* Tests the pool that keeps buffers for reuse. */
+/* Tests the pool that keeps buffers for reuse. The fixture provides an empty `buffer_pool`. */
 #include "volume/disk/buffer_pool.h"
 
 #include <pthread.h>
@@ -43,49 +43,64 @@ static void tear_down(void)
 
 static char *take(void)
 {
-    char *piece = buffer_pool_take(buffer_pool, BYTES);
-    ck_assert_ptr_nonnull(piece);
-    ck_assert_uint_eq((uintptr_t)piece % ALIGNMENT, 0);
-    memset(piece, 'x', BYTES); /* The entire buffer is writable. */
-    return piece;
+    char *buffer = buffer_pool_take(buffer_pool, BYTES);
+    ck_assert_ptr_nonnull(buffer);
+    ck_assert_uint_eq((uintptr_t)buffer % ALIGNMENT, 0);
+    memset(buffer, 'x', BYTES); /* The entire buffer is writable. */
+    return buffer;
+}
+
+static void give_back(void *buffer)
+{
+    buffer_pool_return(buffer_pool, buffer, BYTES);
+}
+
+static void take_and_give_back(void)
+{
+    char *buffer = take();
+    give_back(buffer);
 }
 
 START_TEST(the_last_returned_buffer_is_reused_first)
 {
-    char *a = take();
-    char *b = take();
-    ck_assert_ptr_ne(a, b);
-    buffer_pool_return(buffer_pool, a, BYTES);
-    buffer_pool_return(buffer_pool, b, BYTES);
-    buffer_pool_return(buffer_pool, NULL, BYTES); /* This has no effect. */
-    ck_assert_ptr_eq(take(), b);
-    ck_assert_ptr_eq(take(), a);
-    buffer_pool_return(buffer_pool, a, BYTES);
-    buffer_pool_return(buffer_pool, b, BYTES);
+    char *first = take();
+    char *second = take();
+    ck_assert_ptr_ne(first, second);
+
+    give_back(first);
+    give_back(second);
+    give_back(NULL); /* This has no effect. */
+
+    ck_assert_ptr_eq(take(), second);
+    ck_assert_ptr_eq(take(), first);
+    give_back(first);
+    give_back(second);
 }
 END_TEST
 
 /* Further buffers are freed, which the sanitizer's leak check confirms. */
-START_TEST(no_more_are_kept_than_asked)
+START_TEST(at_most_kept_max_buffers_are_kept)
 {
-    char *pieces[KEPT_MAX + 2];
-    for (int i = 0; i < KEPT_MAX + 2; i++)
-        pieces[i] = take();
-    for (int i = 0; i < KEPT_MAX + 2; i++)
-        buffer_pool_return(buffer_pool, pieces[i], BYTES);
+    enum { SURPLUS = 2, TAKEN = KEPT_MAX + SURPLUS };
+    char *buffers[TAKEN];
+    for (int i = 0; i < TAKEN; i++)
+        buffers[i] = take();
+    for (int i = 0; i < TAKEN; i++)
+        give_back(buffers[i]);
 
     /* The most recently returned buffers are reused, newest first. */
     unsigned before = allocated;
-    for (int i = KEPT_MAX; i-- > 0;)
-        ck_assert_ptr_eq(take(), pieces[i + 2]);
+    for (int i = TAKEN - 1; i >= SURPLUS; i--)
+        ck_assert_ptr_eq(take(), buffers[i]);
     ck_assert_uint_eq(allocated, before);
 
     /* The next buffer must be allocated. */
-    pieces[1] = take();
+    char *fresh = take();
     ck_assert_uint_eq(allocated, before + 1);
 
-    for (int i = 1; i < KEPT_MAX + 2; i++)
-        buffer_pool_return(buffer_pool, pieces[i], BYTES);
+    give_back(fresh);
+    for (int i = SURPLUS; i < TAKEN; i++)
+        give_back(buffers[i]);
 }
 END_TEST
 
@@ -94,56 +109,64 @@ END_TEST
 static unsigned count_kept(void)
 {
     void *taken[KEPT_MAX + 1];
-    unsigned kept = 0;
-    for (unsigned before = allocated; allocated == before; kept++)
-        taken[kept] = take();
-    for (unsigned i = kept; i-- > 0;) /* The new buffer returns last, so a full pool frees it. */
-        buffer_pool_return(buffer_pool, taken[i], BYTES);
-    return kept - 1;
+    unsigned count = 0;
+    unsigned before = allocated;
+    while (allocated == before) {
+        ck_assert_uint_le(count, KEPT_MAX);
+        taken[count] = take();
+        count++;
+    }
+
+    for (unsigned i = count; i > 0; i--)
+        give_back(taken[i - 1]);
+    return count - 1; /* The last buffer was allocated. */
 }
 
 /* While slow clients hold many buffers, a returned buffer is freed and not reused. */
-START_TEST(none_are_kept_while_many_are_used)
+START_TEST(no_buffer_is_kept_while_many_are_in_use)
 {
     char *slow[KEPT_MAX];
     for (int i = 0; i < KEPT_MAX; i++)
         slow[i] = take();
+
     unsigned before = allocated;
-    buffer_pool_return(buffer_pool, take(), BYTES);
-    buffer_pool_return(buffer_pool, take(), BYTES);
+    take_and_give_back();
+    take_and_give_back();
     ck_assert_uint_eq(allocated, before + 2);
+
+    /* The slow clients' own buffers are kept when they return. */
     for (int i = 0; i < KEPT_MAX; i++)
-        buffer_pool_return(buffer_pool, slow[i], BYTES);
+        give_back(slow[i]);
     ck_assert_uint_eq(count_kept(), KEPT_MAX);
 }
 END_TEST
 
 START_TEST(shrinking_frees_the_buffers_that_were_not_needed)
 {
-    char *pieces[KEPT_MAX];
+    char *buffers[KEPT_MAX];
     for (int i = 0; i < KEPT_MAX; i++)
-        pieces[i] = take();
+        buffers[i] = take();
     for (int i = 0; i < KEPT_MAX; i++)
-        buffer_pool_return(buffer_pool, pieces[i], BYTES);
+        give_back(buffers[i]);
 
     buffer_pool_shrink(buffer_pool); /* All buffers were needed since the start. */
-    buffer_pool_return(buffer_pool, take(), BYTES);
+    take_and_give_back();
     buffer_pool_shrink(buffer_pool); /* Only one was needed, so the others are freed. */
 
-    ck_assert_ptr_eq(take(), pieces[KEPT_MAX - 1]);
+    ck_assert_ptr_eq(take(), buffers[KEPT_MAX - 1]);
     unsigned before = allocated;
     char *new = take();
     ck_assert_uint_eq(allocated, before + 1);
 
-    buffer_pool_return(buffer_pool, new, BYTES);
-    buffer_pool_return(buffer_pool, pieces[KEPT_MAX - 1], BYTES);
+    give_back(new);
+    give_back(buffers[KEPT_MAX - 1]);
     ck_assert_uint_eq(count_kept(), 2);
 }
 END_TEST
 
 START_TEST(two_shrinks_empty_an_idle_pool)
 {
-    buffer_pool_return(buffer_pool, take(), BYTES);
+    take_and_give_back();
     ck_assert_uint_eq(count_kept(), 1);
     buffer_pool_shrink(buffer_pool);
     buffer_pool_shrink(buffer_pool);
@@ -154,49 +177,51 @@ END_TEST
 /* Buffers of all sizes share one limit, and a request that exceeds it is refused at once. */
 START_TEST(a_request_beyond_the_limit_is_refused)
 {
-    char *all = take();
-    void *small[9];
-    for (int i = 0; i < 9; i++) {
-        small[i] = buffer_pool_take(buffer_pool, BYTES - 1);
-        ck_assert_ptr_nonnull(small[i]);
+    enum { ODD_BUFFERS = 9, ODD_SIZE = BYTES - 1, LEFT = LIMIT - BYTES - ODD_BUFFERS * ODD_SIZE };
+    char *full = take();
+    void *odd[ODD_BUFFERS];
+    for (int i = 0; i < ODD_BUFFERS; i++) {
+        odd[i] = buffer_pool_take(buffer_pool, ODD_SIZE);
+        ck_assert_ptr_nonnull(odd[i]);
     }
 
-    /* Nine bytes are left. */
+    /* Only the few bytes that are left can be taken. */
     ck_assert_ptr_null(buffer_pool_take(buffer_pool, BYTES));
-    ck_assert_ptr_null(buffer_pool_take(buffer_pool, 10));
-    void *last = buffer_pool_take(buffer_pool, 9);
-    ck_assert_ptr_nonnull(last);
-    buffer_pool_return(buffer_pool, last, 9);
+    ck_assert_ptr_null(buffer_pool_take(buffer_pool, LEFT + 1));
+    void *rest = buffer_pool_take(buffer_pool, LEFT);
+    ck_assert_ptr_nonnull(rest);
+    buffer_pool_return(buffer_pool, rest, LEFT);
 
     /* Returned bytes are available again. */
-    buffer_pool_return(buffer_pool, small[0], BYTES - 1);
-    small[0] = take();
-    buffer_pool_return(buffer_pool, small[0], BYTES);
+    buffer_pool_return(buffer_pool, odd[0], ODD_SIZE);
+    take_and_give_back();
 
-    for (int i = 1; i < 9; i++)
-        buffer_pool_return(buffer_pool, small[i], BYTES - 1);
-    buffer_pool_return(buffer_pool, all, BYTES);
-
-    /* After all returns, nine full buffers fit again. */
-    for (int i = 0; i < 9; i++)
-        small[i] = take();
-    for (int i = 0; i < 9; i++)
-        buffer_pool_return(buffer_pool, small[i], BYTES);
+    /* After all returns, full buffers fit in the place of the odd ones. */
+    for (int i = 1; i < ODD_BUFFERS; i++)
+        buffer_pool_return(buffer_pool, odd[i], ODD_SIZE);
+    give_back(full);
+    char *replacements[ODD_BUFFERS];
+    for (int i = 0; i < ODD_BUFFERS; i++)
+        replacements[i] = take();
+    for (int i = 0; i < ODD_BUFFERS; i++)
+        give_back(replacements[i]);
 }
 END_TEST
 
-static void *take_and_give(void *arg)
+/* Writes this thread's mark into each buffer, and checks that it stays. Returns a complaint, or
+ * NULL. */
+static void *use_buffers_repeatedly(void *arg)
 {
     char mark = *(char *)arg;
     for (int i = 0; i < ROUNDS; i++) {
-        char *piece = buffer_pool_take(buffer_pool, BYTES);
-        if (!piece)
+        char *buffer = buffer_pool_take(buffer_pool, BYTES);
+        if (!buffer)
             return "no memory";
-        *piece = mark;
+        *buffer = mark;
         (void)sched_yield();
-        if (*piece != mark)
+        if (*buffer != mark)
             return "somebody else has it, too";
-        buffer_pool_return(buffer_pool, piece, BYTES);
+        give_back(buffer);
         if (i % 64 == 0)
             buffer_pool_shrink(buffer_pool);
     }
@@ -205,11 +230,12 @@ static void *take_and_give(void *arg)
 
 START_TEST(threads_never_share_a_buffer)
 {
+    enum { THREADS = 4 };
     static char marks[] = "abcd";
-    pthread_t threads[4];
-    for (int i = 0; i < 4; i++)
-        ck_assert_int_eq(pthread_create(&threads[i], NULL, take_and_give, &marks[i]), 0);
-    for (int i = 0; i < 4; i++) {
+    pthread_t threads[THREADS];
+    for (int i = 0; i < THREADS; i++)
+        ck_assert_int_eq(pthread_create(&threads[i], NULL, use_buffers_repeatedly, &marks[i]), 0);
+    for (int i = 0; i < THREADS; i++) {
         void *complaint;
         ck_assert_int_eq(pthread_join(threads[i], &complaint), 0);
         ck_assert_ptr_null(complaint);
@@ -220,14 +246,14 @@ END_TEST
 int main(void)
 {
     const TTest *const tests[] = {the_last_returned_buffer_is_reused_first,
-                                  no_more_are_kept_than_asked,
-                                  none_are_kept_while_many_are_used,
+                                  at_most_kept_max_buffers_are_kept,
+                                  no_buffer_is_kept_while_many_are_in_use,
                                   shrinking_frees_the_buffers_that_were_not_needed,
                                   two_shrinks_empty_an_idle_pool,
                                   a_request_beyond_the_limit_is_refused,
                                   threads_never_share_a_buffer,
                                   NULL};
-    Suite *suite = suite_create("volume spares");
+    Suite *suite = suite_create("volume_buffer_pool");
     tcase_add_checked_fixture(suite_case(suite, "spares", tests), set_up, tear_down);
     return suite_run(suite);
 }

@@ -16,26 +16,52 @@
 enum { PAGE_BYTES = CHECKSUM_PAGE_BLOCKS * CHECKSUM_BLOCK, LARGEST = 2 * PAGE_BYTES + 1 };
 
 static const char md5[] = "0123456789abcdef0123456789abcdef";
-static const size_t edges[] = {1, CHECKSUM_BLOCK, PAGE_BYTES - 1, PAGE_BYTES, LARGEST};
-enum { EDGES = sizeof edges / sizeof edges[0] };
+static const size_t boundary_sizes[] = {1, CHECKSUM_BLOCK, PAGE_BYTES - 1, PAGE_BYTES, LARGEST};
+enum {
+    BOUNDARY_RUNS = sizeof boundary_sizes / sizeof boundary_sizes[0],
+    RUNS = BOUNDARY_RUNS + 10
+};
 
 static char object[LARGEST];
-static uint64_t state;
+static uint64_t random_state;
 
 static size_t random_below(size_t limit)
 {
-    state = state * 6364136223846793005U + 1442695040888963407U;
-    return (size_t)(state >> 33) % limit;
+    random_state = random_state * 6364136223846793005U + 1442695040888963407U;
+    return (size_t)(random_state >> 33) % limit;
 }
 
+/* Fills `object` with random bytes, and returns their number. The first runs of a loop test have
+ * the sizes in `boundary_sizes`, and the others have random sizes. */
+static size_t make_random_object(int run)
+{
+    random_state = (uint64_t)run;
+    size_t size = run < BOUNDARY_RUNS ? boundary_sizes[run] : 1 + random_below(LARGEST);
+    for (size_t i = 0; i < size; i++)
+        object[i] = (char)random_below(256);
+    return size;
+}
+
+/* Returns the offset of the byte that has changed. */
+static size_t flip_random_bit(char *bytes, size_t len)
+{
+    size_t offset = random_below(len);
+    bytes[offset] = (char)(bytes[offset] ^ (1 << random_below(8)));
+    return offset;
+}
+
+/* Computes the checksums of `object`, which it adds in pieces of random sizes. */
 static struct checksums *compute(size_t size, size_t largest_piece)
 {
     struct checksums *sums = checksums_new();
     ck_assert_ptr_nonnull(sums);
-    for (size_t done = 0, piece; done < size; done += piece) {
-        piece = 1 + random_below(largest_piece);
-        piece = piece < size - done ? piece : size - done;
+    size_t done = 0;
+    while (done < size) {
+        size_t piece = 1 + random_below(largest_piece);
+        if (piece > size - done)
+            piece = size - done;
         checksums_add(sums, object + done, piece);
+        done += piece;
     }
     checksums_finish(sums, md5);
     return sums;
@@ -50,43 +76,81 @@ static bool block_is_good(const char *encoded, size_t size, size_t block)
            checksums_block_matches(page, block, object + start, len);
 }
 
-/* The first runs have the sizes in `edges`, and the others have random sizes. */
-START_TEST(test_every_flipped_bit_is_found)
+START_TEST(the_encoding_ends_with_the_trailer)
 {
-    char trailer[CHECKSUM_TRAILER_MAX];
-    state = (uint64_t)_i;
-    size_t size = _i < EDGES ? edges[_i] : 1 + random_below(LARGEST);
-    for (size_t i = 0; i < size; i++)
-        object[i] = (char)random_below(256);
+    size_t size = make_random_object(_i);
 
-    /* The encoding ends with the trailer, and does not depend on the size of the pieces. */
-    struct checksums *sums = compute(size, LARGEST), *in_pieces = compute(size, 5000);
-    struct buf *encoded = checksums_output(sums);
+    struct checksums *sums = compute(size, LARGEST);
+
+    const struct buf *encoded = checksums_output(sums);
     size_t pages_len = (size_t)checksums_trailer_offset(size);
-    ck_assert_uint_eq(encoded->len, pages_len + checksums_trailer(md5, size, trailer));
+    char trailer[CHECKSUM_TRAILER_MAX];
+    size_t trailer_len = checksums_trailer(md5, size, trailer);
+    ck_assert_uint_eq(encoded->len, pages_len + trailer_len);
     ck_assert_str_eq(encoded->data + pages_len, trailer);
-    ck_assert_uint_eq(checksums_output(in_pieces)->len, encoded->len);
-    ck_assert_mem_eq(checksums_output(in_pieces)->data, encoded->data, encoded->len);
-
-    /* A flipped bit in the object fails only its own block. */
-    size_t flipped = random_below(size);
-    object[flipped] = (char)(object[flipped] ^ 1 << random_below(8));
-    for (size_t block = 0; block * CHECKSUM_BLOCK < size; block++)
-        ck_assert(block_is_good(encoded->data, size, block) == (block != flipped / CHECKSUM_BLOCK));
-
-    /* A page is corrupt under another number, and after one of its bits has flipped. */
-    flipped = random_below(pages_len);
-    size_t page = flipped / CHECKSUM_PAGE;
-    ck_assert(!checksums_page_is_intact(encoded->data + page * CHECKSUM_PAGE, page + 1));
-    encoded->data[flipped] = (char)(encoded->data[flipped] ^ 1 << random_below(8));
-    ck_assert(!checksums_page_is_intact(encoded->data + page * CHECKSUM_PAGE, page));
     checksums_free(sums);
-    checksums_free(in_pieces);
+}
+END_TEST
+
+START_TEST(the_encoding_does_not_depend_on_the_size_of_the_pieces)
+{
+    size_t size = make_random_object(_i);
+
+    struct checksums *from_large_pieces = compute(size, LARGEST);
+    struct checksums *from_small_pieces = compute(size, /* largest_piece */ 5000);
+
+    const struct buf *expected = checksums_output(from_large_pieces);
+    const struct buf *encoded = checksums_output(from_small_pieces);
+    ck_assert_uint_eq(encoded->len, expected->len);
+    ck_assert_mem_eq(encoded->data, expected->data, expected->len);
+    checksums_free(from_large_pieces);
+    checksums_free(from_small_pieces);
+}
+END_TEST
+
+START_TEST(a_flipped_bit_in_the_object_fails_only_its_own_block)
+{
+    size_t size = make_random_object(_i);
+    struct checksums *sums = compute(size, LARGEST);
+
+    size_t corrupt_block = flip_random_bit(object, size) / CHECKSUM_BLOCK;
+
+    const char *encoded = checksums_output(sums)->data;
+    for (size_t block = 0; block * CHECKSUM_BLOCK < size; block++)
+        ck_assert_int_eq(block_is_good(encoded, size, block), block != corrupt_block);
+    checksums_free(sums);
+}
+END_TEST
+
+START_TEST(a_page_is_corrupt_under_another_number)
+{
+    size_t size = make_random_object(_i);
+    struct checksums *sums = compute(size, LARGEST);
+    size_t number = random_below((size_t)checksums_trailer_offset(size)) / CHECKSUM_PAGE;
+    const char *page = checksums_output(sums)->data + number * CHECKSUM_PAGE;
+
+    ck_assert(checksums_page_is_intact(page, number));
+    ck_assert(!checksums_page_is_intact(page, number + 1));
+    checksums_free(sums);
+}
+END_TEST
+
+START_TEST(a_page_with_a_flipped_bit_is_corrupt)
+{
+    size_t size = make_random_object(_i);
+    struct checksums *sums = compute(size, LARGEST);
+    char *pages = checksums_output(sums)->data;
+    size_t pages_len = (size_t)checksums_trailer_offset(size);
+
+    size_t number = flip_random_bit(pages, pages_len) / CHECKSUM_PAGE;
+
+    ck_assert(!checksums_page_is_intact(pages + number * CHECKSUM_PAGE, number));
+    checksums_free(sums);
 }
 END_TEST
 
 /* A crash can leave zeros in a file that was never synced. */
-START_TEST(test_a_page_of_zeros_is_corrupt)
+START_TEST(a_page_of_zeros_is_corrupt)
 {
     static const char zeros[CHECKSUM_PAGE];
     ck_assert(!checksums_page_is_intact(zeros, 0));
@@ -95,11 +159,15 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("volume checksums");
+    Suite *suite = suite_create("volume_checksums");
     TCase *tcase = tcase_create("checksums");
     tcase_set_timeout(tcase, 60);
-    tcase_add_loop_test(tcase, test_every_flipped_bit_is_found, 0, EDGES + 10);
-    tcase_add_test(tcase, test_a_page_of_zeros_is_corrupt);
+    tcase_add_loop_test(tcase, the_encoding_ends_with_the_trailer, 0, RUNS);
+    tcase_add_loop_test(tcase, the_encoding_does_not_depend_on_the_size_of_the_pieces, 0, RUNS);
+    tcase_add_loop_test(tcase, a_flipped_bit_in_the_object_fails_only_its_own_block, 0, RUNS);
+    tcase_add_loop_test(tcase, a_page_is_corrupt_under_another_number, 0, RUNS);
+    tcase_add_loop_test(tcase, a_page_with_a_flipped_bit_is_corrupt, 0, RUNS);
+    tcase_add_test(tcase, a_page_of_zeros_is_corrupt);
     suite_add_tcase(suite, tcase);
     return suite_run(suite);
 }

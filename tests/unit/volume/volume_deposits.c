@@ -1,6 +1,11 @@
-/* Deposits are limited in number and in age, and their files go with them. A deposit is a complete
+/*
+ * Deposits are limited in number and in age, and their files go with them. A deposit is a complete
  * upload from a follower that is still a temporary file. It becomes an object only if the leader
- * adopts it. */
+ * adopts it.
+ *
+ * volume_dir.h gives each test a volume without a server. `dir` is its directory, and `all` has its
+ * open subvolumes. at(FILE) returns the location of a file in the subvolume sv00.
+ */
 #include <glob.h>
 #include <semaphore.h>
 #include <sys/resource.h>
@@ -11,6 +16,8 @@
 #include "tests/unit/volume/volume_dir.h"
 #include "volume/objects/deposits.h"
 
+enum { SV00 = 1 }; /* The number of that subvolume. */
+
 static const char *id_of(unsigned number)
 {
     static char id[DEPOSIT_ID + 1];
@@ -18,7 +25,7 @@ static const char *id_of(unsigned number)
     return id;
 }
 
-static enum status add(struct deposits *deposits, unsigned number)
+static enum status add_deposit(struct deposits *deposits, unsigned number)
 {
     const struct store_op op = at("upload");
     struct deposited upload = {0};
@@ -26,19 +33,19 @@ static enum status add(struct deposits *deposits, unsigned number)
     return deposits_add(deposits, id_of(number), &op, &upload);
 }
 
-static void post(void *semaphore)
+static void post_semaphore(void *semaphore)
 {
     (void)sem_post(semaphore);
 }
 
 /* Counts the files once the disk's only thread has done the removals in its queue. */
-static size_t temp_files(void)
+static size_t count_temp_files(void)
 {
     static sem_t idle;
     static struct pool_job job;
-    job = (struct pool_job){.run = post, .arg = &idle};
+    job = (struct pool_job){.run = post_semaphore, .arg = &idle};
     ck_assert_int_eq(sem_init(&idle, 0, 0), 0);
-    pool_continue(disk_queue_pool(subvolume_queue(subvolumes_find(all, 1))), &job);
+    pool_continue(disk_queue_pool(subvolume_queue(subvolumes_find(all, SV00))), &job);
     ck_assert_int_eq(sem_wait(&idle), 0);
 
     char pattern[128];
@@ -51,23 +58,31 @@ static size_t temp_files(void)
 
 START_TEST(a_deposit_expires_unless_it_is_being_adopted)
 {
+    enum { ABANDONED, ADOPTED, ALSO_ABANDONED }; /* The numbers of the three deposits. */
     struct deposits *deposits = deposits_new();
-    const struct store_op op = at("adopted");
-    struct deposited upload;
     uint64_t began_ms = loop_now_ms();
-    for (unsigned i = 0; i < 3; i++)
-        ck_assert_int_eq(add(deposits, i), ST_OK);
-    deposits_expire(deposits, began_ms + DEPOSIT_KEEP_MS - 1);
-    ck_assert_uint_eq(temp_files(), 3);
+    ck_assert_int_eq(add_deposit(deposits, ABANDONED), ST_OK);
+    ck_assert_int_eq(add_deposit(deposits, ADOPTED), ST_OK);
+    ck_assert_int_eq(add_deposit(deposits, ALSO_ABANDONED), ST_OK);
 
-    /* An adoption that has begun is not affected. */
-    ck_assert(deposits_take(deposits, id_of(1), &op, &upload));
+    /* No deposit expires early. */
+    deposits_expire(deposits, began_ms + DEPOSIT_KEEP_MS - 1);
+    ck_assert_uint_eq(count_temp_files(), 3);
+
+    /* The adoption of one deposit begins, and then the other two expire. */
+    const struct store_op destination = at("adopted");
+    struct deposited upload;
+    ck_assert(deposits_take(deposits, id_of(ADOPTED), &destination, &upload));
     deposits_expire(deposits, loop_now_ms() + DEPOSIT_KEEP_MS);
-    ck_assert_uint_eq(temp_files(), 1);
+    ck_assert_uint_eq(count_temp_files(), 1);
+
+    /* The adoption can still finish. */
     struct writing_end end = {0};
     ck_assert_int_eq(writing_finish(upload.writing, &end), ST_OK);
     ck_assert(exists("sv00/adopted"));
-    ck_assert(!deposits_take(deposits, id_of(0), &op, &upload));
+
+    /* An expired deposit cannot be adopted. */
+    ck_assert(!deposits_take(deposits, id_of(ABANDONED), &destination, &upload));
     ck_assert_uint_eq(deposits_count(deposits).expired, 2);
     deposits_free(deposits);
 }
@@ -84,22 +99,22 @@ START_TEST(the_number_of_deposits_is_limited)
     /* A deposit beyond the limit is refused, and leaves no file. */
     struct deposits *deposits = deposits_new();
     for (unsigned i = 0; i < DEPOSITS_MAX; i++)
-        ck_assert_int_eq(add(deposits, i), ST_OK);
-    ck_assert_int_eq(add(deposits, DEPOSITS_MAX), ST_BUSY);
-    ck_assert_uint_eq(temp_files(), DEPOSITS_MAX);
+        ck_assert_int_eq(add_deposit(deposits, i), ST_OK);
+    ck_assert_int_eq(add_deposit(deposits, DEPOSITS_MAX), ST_BUSY);
+    ck_assert_uint_eq(count_temp_files(), DEPOSITS_MAX);
 
     /* A discarded deposit frees its place. */
-    deposits_discard(deposits, id_of(0), 1);
-    ck_assert_int_eq(add(deposits, DEPOSITS_MAX), ST_OK);
+    deposits_discard(deposits, id_of(0), SV00);
+    ck_assert_int_eq(add_deposit(deposits, DEPOSITS_MAX), ST_OK);
 
     deposits_free(deposits);
-    ck_assert_uint_eq(temp_files(), 0);
+    ck_assert_uint_eq(count_temp_files(), 0);
 }
 END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("volume deposits");
+    Suite *suite = suite_create("volume_deposits");
     dir_case(suite, "deposits",
              (const TTest *const[]){a_deposit_expires_unless_it_is_being_adopted,
                                     the_number_of_deposits_is_limited, NULL});

@@ -12,6 +12,7 @@
 #include "volume/objects/in_place.h"
 
 #define MIB (UINT64_C(1) << 20)
+#define TIB (UINT64_C(1) << 40)
 
 /* A part sets its upload's part size only if it has at least 5 MiB, and a whole number of MiB. Any
  * other part is probably the last, which may be shorter. */
@@ -34,16 +35,23 @@ START_TEST(a_part_must_fit_its_place)
         unsigned number;
         bool fits;
     } rows[] = {
-        {"full size", 8 * MIB, 8 * MIB, 0, 1, true},
-        {"a byte too long", 8 * MIB + 1, 8 * MIB, 0, 1, false},
-        {"short", MIB + 1, 8 * MIB, 0, 2, true},
-        {"without block checksums", MIB, 8 * MIB, 0, 2, false},
-        {"a corrupt part size", 8 * MIB, 0, 0, 1, false},
-        {"ahead", 8 * MIB, 8 * MIB, 0, 64, true},
-        {"far ahead", 8 * MIB, 8 * MIB, 0, 65, false},
-        {"the last of many", 8 * MIB, 8 * MIB, 79000 * MIB, 10000, true},
-        {"up to 2 TiB", 1024 * MIB, 1024 * MIB, 2 * MIB * MIB, 2048, true},
-        {"beyond 2 TiB", 1024 * MIB, 1024 * MIB, 2 * MIB * MIB, 2049, false},
+        {"full size", .size = 8 * MIB, .part_size = 8 * MIB, .used = 0, .number = 1, .fits = true},
+        {"a byte too long", .size = 8 * MIB + 1, .part_size = 8 * MIB, .used = 0, .number = 1,
+         .fits = false},
+        {"short", .size = MIB + 1, .part_size = 8 * MIB, .used = 0, .number = 2, .fits = true},
+        {"without block checksums", .size = MIB, .part_size = 8 * MIB, .used = 0, .number = 2,
+         .fits = false},
+        {"a corrupt part size", .size = 8 * MIB, .part_size = 0, .used = 0, .number = 1,
+         .fits = false},
+        {"ahead", .size = 8 * MIB, .part_size = 8 * MIB, .used = 0, .number = 64, .fits = true},
+        {"far ahead", .size = 8 * MIB, .part_size = 8 * MIB, .used = 0, .number = 65,
+         .fits = false},
+        {"the last of many", .size = 8 * MIB, .part_size = 8 * MIB, .used = 79000 * MIB,
+         .number = 10000, .fits = true},
+        {"up to 2 TiB", .size = 1024 * MIB, .part_size = 1024 * MIB, .used = 2 * TIB,
+         .number = 2048, .fits = true},
+        {"beyond 2 TiB", .size = 1024 * MIB, .part_size = 1024 * MIB, .used = 2 * TIB,
+         .number = 2049, .fits = false},
     };
 
     FOR_EACH (row, rows)
@@ -51,21 +59,29 @@ START_TEST(a_part_must_fit_its_place)
 }
 END_TEST
 
+static char random_printable_character(unsigned *seed)
+{
+    return (char)(' ' + rand_r(seed) % ('~' - ' ' + 1));
+}
+
 START_TEST(a_line_is_valid_only_if_it_is_complete)
 {
     unsigned seed = 1;
     for (int round = 0; round < 200; round++) {
-        char path[PART_PATH_MAX] = "", line[PART_STUB_LINE];
         uint64_t offset = (uint64_t)rand_r(&seed) * MIB;
+        char path[PART_PATH_MAX] = "";
         for (int i = rand_r(&seed) % (PART_PATH_MAX - 1); i >= 0; i--)
-            path[i] = (char)(' ' + rand_r(&seed) % 95);
+            path[i] = random_printable_character(&seed);
+        char line[PART_STUB_LINE];
+        part_stub_format(offset, path, line);
 
         struct part_stub stub;
-        part_stub_format(offset, path, line);
         ck_assert(part_stub_parse(line, &stub));
-        ck_assert(stub.offset == offset && !strcmp(stub.path, path));
+        ck_assert_uint_eq(stub.offset, offset);
+        ck_assert_str_eq(stub.path, path);
 
-        line[(size_t)rand_r(&seed) % strlen(line)] = '\0';
+        size_t truncated_len = (size_t)rand_r(&seed) % strlen(line);
+        line[truncated_len] = '\0';
         ck_assert(!part_stub_parse(line, &stub));
     }
 }
@@ -73,7 +89,9 @@ END_TEST
 
 START_TEST(a_place_counts_as_used_if_that_cannot_be_checked)
 {
-    ck_assert(part_is_in_use(-1, 1, PART_WRITING)); /* The descriptor is invalid. */
+    const int invalid_fd = -1;
+    const unsigned part_number = 1;
+    ck_assert(part_is_in_use(invalid_fd, part_number, PART_WRITING));
 }
 END_TEST
 

@@ -5,6 +5,10 @@
  * A run is one batch of jobs, which a thread of the disk's queue performs. It first works on files,
  * and then waits for the disk, at which point the next run may start. Each job then completes on
  * its event loop. A test stops the runs at either stage with a gate.
+ *
+ * The fixture provides two running loops, and four fake disks whose gates are open. Jobs are
+ * numbered. Those with even numbers complete on loop 0, and the others on loop 1. After each test,
+ * the fixture checks that every accepted job has completed exactly once, on its own loop.
  */
 #include "volume/disk/disk_queue.h"
 
@@ -20,15 +24,15 @@ enum {
     LOOPS = 2,
     DEVICES = 4,
     JOBS = 2000,
-    FREELY = 1000000, /* This is more than the number of runs. */
+    ALL_RUNS = 1000000, /* This is more than the number of runs. */
     PATIENCE_MS = 20000
 };
 
 struct job {
     struct pool_job job;
     unsigned device;
-    bool taken;     /* The queue has accepted the job. */
-    unsigned ended; /* The number of calls of `done`. */
+    bool is_accepted; /* The queue has accepted the job. */
+    unsigned ended;   /* The number of calls of `done`. */
 };
 
 /* A run passes two gates of a fake disk. At each, it waits until the test lets that many runs
@@ -38,9 +42,9 @@ struct gate {
     unsigned arrived; /* The number of runs that have arrived. */
 };
 struct fake_disk {
-    struct gate files;            /* The run is working on files. */
-    struct gate disk;             /* The run is waiting for the disk. */
-    unsigned inside, most_inside; /* The runs in progress, now and at most. */
+    struct gate files;              /* The run is working on files. */
+    struct gate disk;               /* The run is waiting for the disk. */
+    unsigned running, most_running; /* The runs in progress, now and at most. */
 };
 
 struct run {
@@ -53,7 +57,7 @@ static pthread_mutex_t lock = PTHREAD_MUTEX_INITIALIZER; /* This guards the next
 static pthread_cond_t changed;
 static struct fake_disk disks[DEVICES];
 static struct run runs[JOBS];
-static unsigned begun;                /* The number of runs that have begun. */
+static unsigned runs_begun;           /* The number of runs that have begun. */
 static unsigned ended, on_wrong_loop; /* The jobs that have ended, and those on a wrong thread. */
 static unsigned order[LOOPS][JOBS], ended_of[LOOPS]; /* Each loop's completed jobs. */
 
@@ -78,7 +82,7 @@ static void pass(struct gate *gate)
 static void note_run(void *const *args, unsigned count)
 {
     const struct job *first = args[0];
-    struct run *run = &runs[begun++];
+    struct run *run = &runs[runs_begun++];
     run->device = first->device;
     run->count = count;
     run->thread = pthread_self();
@@ -96,14 +100,17 @@ static void run_jobs(void *const *args, unsigned count, struct disk_queue *queue
     struct fake_disk *disk = &disks[first->device];
     (void)pthread_mutex_lock(&lock);
     note_run(args, count);
-    if (++disk->inside > disk->most_inside)
-        disk->most_inside = disk->inside;
+    disk->running++;
+    if (disk->running > disk->most_running)
+        disk->most_running = disk->running;
     pass(&disk->files);
     (void)pthread_mutex_unlock(&lock);
-    disk_queue_yield(queue);
+
+    disk_queue_yield(queue); /* The run now waits for the disk, so the next run may start. */
+
     (void)pthread_mutex_lock(&lock);
     pass(&disk->disk);
-    disk->inside--;
+    disk->running--;
     (void)pthread_mutex_unlock(&lock);
 }
 
@@ -111,12 +118,12 @@ static void job_ended(void *arg)
 {
     struct job *job = arg;
     unsigned number = (unsigned)(job - jobs);
-    unsigned mine = number % LOOPS;
+    unsigned own_loop = number % LOOPS;
     (void)pthread_mutex_lock(&lock);
-    if (!pthread_equal(pthread_self(), loop_threads[mine]))
+    if (!pthread_equal(pthread_self(), loop_threads[own_loop]))
         on_wrong_loop++;
     if (job->ended++ == 0)
-        order[mine][ended_of[mine]++] = number;
+        order[own_loop][ended_of[own_loop]++] = number;
     ended++;
     (void)pthread_cond_broadcast(&changed);
     (void)pthread_mutex_unlock(&lock);
@@ -129,18 +136,25 @@ static bool submit(unsigned number, unsigned device)
     struct job *job = &jobs[number];
     job->device = device;
     job->job = (struct pool_job){.arg = job, .done = job_ended, .loop = loops[number % LOOPS]};
-    job->taken = disk_queue_add_to_batch(disk_queue_of(queues, device), &job->job, false);
-    return job->taken;
+    job->is_accepted =
+        disk_queue_add_to_batch(disk_queue_of(queues, device), &job->job, /* deferred */ false);
+    return job->is_accepted;
 }
 
-/* Submits `count` jobs in order, beginning with `first`. */
-static void submit_all(unsigned first, unsigned count, unsigned device)
+/* Consecutive jobs for one disk, which is disk 0 unless `device` is given. */
+struct job_range {
+    unsigned first, count, device;
+};
+#define RANGE(...) ((struct job_range){__VA_ARGS__})
+
+/* Submits the jobs in order, and checks that each is accepted. */
+static void submit_jobs(struct job_range range)
 {
-    for (unsigned i = first; i < first + count; i++)
-        ck_assert(submit(i, device));
+    for (unsigned number = range.first; number < range.first + range.count; number++)
+        ck_assert(submit(number, range.device));
 }
 
-/* Lets the next `count` runs pass the gate. 0 closes it, and FREELY opens it for good. */
+/* Lets the next `count` runs pass the gate. */
 static void let_pass(struct gate *gate, unsigned count)
 {
     (void)pthread_mutex_lock(&lock);
@@ -149,27 +163,43 @@ static void let_pass(struct gate *gate, unsigned count)
     (void)pthread_mutex_unlock(&lock);
 }
 
+static void close_gate(struct gate *gate)
+{
+    let_pass(gate, 0);
+}
+
+static void open_gate(struct gate *gate)
+{
+    let_pass(gate, ALL_RUNS);
+}
+
 /* Waits until the counter has reached `value`. */
-static void await(const unsigned *number, unsigned value)
+static void wait_for_count(const unsigned *number, unsigned value)
 {
     const struct timespec until = thread_deadline(PATIENCE_MS);
     (void)pthread_mutex_lock(&lock);
     while (*number < value)
         if (!thread_wait(&changed, &lock, &until))
             break;
-    unsigned is = *number;
+    unsigned reached = *number;
     (void)pthread_mutex_unlock(&lock);
-    ck_assert_uint_ge(is, value);
+    ck_assert_uint_ge(reached, value);
 }
 
-/* Checks that the n-th run had these jobs, in this order. */
-static void check_run(unsigned n, unsigned first, unsigned count)
+/* Waits until this many jobs have completed since the start of the test. */
+static void wait_for_ended_jobs(unsigned count)
 {
-    await(&begun, n + 1);
-    ck_assert_uint_eq(runs[n].device, jobs[first].device);
-    ck_assert_uint_eq(runs[n].count, count);
-    for (unsigned i = 0; i < count; i++)
-        ck_assert_uint_eq(runs[n].numbers[i], first + i);
+    wait_for_count(&ended, count);
+}
+
+/* Waits for the run with this index to begin, and checks that it has these jobs, in this order. */
+static void expect_run(unsigned index, struct job_range range)
+{
+    wait_for_count(&runs_begun, index + 1);
+    ck_assert_uint_eq(runs[index].device, range.device);
+    ck_assert_uint_eq(runs[index].count, range.count);
+    for (unsigned i = 0; i < range.count; i++)
+        ck_assert_uint_eq(runs[index].numbers[i], range.first + i);
 }
 
 static void *run_loop(void *arg)
@@ -184,9 +214,13 @@ static void setup(void)
     memset(disks, 0, sizeof disks);
     memset(jobs, 0, sizeof jobs);
     memset(ended_of, 0, sizeof ended_of);
-    begun = ended = on_wrong_loop = 0;
-    for (unsigned i = 0; i < DEVICES; i++)
-        disks[i].files.may_pass = disks[i].disk.may_pass = FREELY;
+    runs_begun = 0;
+    ended = 0;
+    on_wrong_loop = 0;
+    for (unsigned i = 0; i < DEVICES; i++) {
+        disks[i].files.may_pass = ALL_RUNS;
+        disks[i].disk.may_pass = ALL_RUNS;
+    }
     for (unsigned i = 0; i < LOOPS; i++) {
         loops[i] = loop_new();
         ck_assert_ptr_nonnull(loops[i]);
@@ -212,7 +246,7 @@ static void teardown(void)
         loop_free(loops[i]);
     }
     for (unsigned i = 0; i < JOBS; i++)
-        ck_assert_uint_eq(jobs[i].ended, jobs[i].taken);
+        ck_assert_uint_eq(jobs[i].ended, jobs[i].is_accepted);
     ck_assert_uint_eq(on_wrong_loop, 0);
     (void)pthread_cond_destroy(&changed);
 }
@@ -221,24 +255,24 @@ static void teardown(void)
  * waits for the disk. */
 START_TEST(waiting_jobs_form_one_run)
 {
-    create_queues(2, JOBS);
-    let_pass(&disks[0].files, 0);
-    let_pass(&disks[0].disk, 0);
+    create_queues(/* threads */ 2, JOBS);
+    close_gate(&disks[0].files);
+    close_gate(&disks[0].disk);
 
-    submit_all(0, 1, 0);
-    check_run(0, 0, 1);
+    submit_jobs(RANGE(.first = 0, .count = 1));
+    expect_run(0, RANGE(.first = 0, .count = 1));
 
     /* The nine waiting jobs form one run on a second thread. */
-    submit_all(1, 9, 0);
+    submit_jobs(RANGE(.first = 1, .count = 9));
     let_pass(&disks[0].files, 1);
-    check_run(1, 1, 9);
-    ck_assert_uint_eq(disks[0].inside, 2);
+    expect_run(1, RANGE(.first = 1, .count = 9));
+    ck_assert_uint_eq(disks[0].running, 2);
     ck_assert(!pthread_equal(runs[0].thread, runs[1].thread));
 
-    let_pass(&disks[0].files, FREELY);
-    let_pass(&disks[0].disk, FREELY);
-    await(&ended, 10);
-    ck_assert_uint_eq(begun, 2);
+    open_gate(&disks[0].files);
+    open_gate(&disks[0].disk);
+    wait_for_ended_jobs(10);
+    ck_assert_uint_eq(runs_begun, 2);
     /* Loop 1 has the five jobs with odd numbers. */
     ck_assert_uint_eq(ended_of[1], 5);
     for (unsigned i = 0; i < 5; i++) /* A loop also completes a run's jobs in order. */
@@ -251,46 +285,54 @@ static void other_kind(void *arg UNUSED)
 {
 }
 
+/* Queues a job for disk 0, without starting a run. */
+static void submit_deferred(unsigned number, void (*kind)(void *arg))
+{
+    struct job *job = &jobs[number];
+    job->job = (struct pool_job){
+        .run = kind, .arg = job, .done = job_ended, .loop = loops[number % LOOPS]};
+    job->is_accepted =
+        disk_queue_add_to_batch(disk_queue_of(queues, 0), &job->job, /* deferred */ true);
+    ck_assert(job->is_accepted);
+}
+
 START_TEST(kinds_of_jobs_are_not_mixed)
 {
-    create_queues(1, JOBS);
-    struct disk_queue *queue = disk_queue_of(queues, 0);
-    static const unsigned arrival[] = {0, 3, 1, 4, 2};
+    create_queues(/* threads */ 1, JOBS);
 
     /* Jobs of two kinds arrive alternately. */
-    for (unsigned i = 0; i < 5; i++) {
-        struct job *job = &jobs[arrival[i]];
-        job->job = (struct pool_job){.run = i % 2 ? other_kind : NULL,
-                                     .arg = job,
-                                     .done = job_ended,
-                                     .loop = loops[arrival[i] % LOOPS]};
-        job->taken = disk_queue_add_to_batch(queue, &job->job, true);
-    }
+    submit_deferred(0, NULL);
+    submit_deferred(3, other_kind);
+    submit_deferred(1, NULL);
+    submit_deferred(4, other_kind);
+    submit_deferred(2, NULL);
 
     /* Each kind gets a run of its own. */
-    let_pass(&disks[0].files, 0);
+    close_gate(&disks[0].files);
     disk_queues_start_deferred(queues);
-    check_run(0, 0, 3);
-    submit_all(5, 1, 0); /* The last job has left the list, so this one must follow number 4. */
-    let_pass(&disks[0].files, FREELY);
-    check_run(1, 3, 2);
-    check_run(2, 5, 1);
-    await(&ended, 6);
+    expect_run(0, RANGE(.first = 0, .count = 3));
+
+    /* Job 2 was the last in the queue, and has left it. A new job must therefore follow job 4. */
+    submit_jobs(RANGE(.first = 5, .count = 1));
+    open_gate(&disks[0].files);
+    expect_run(1, RANGE(.first = 3, .count = 2));
+    expect_run(2, RANGE(.first = 5, .count = 1));
+    wait_for_ended_jobs(6);
 }
 END_TEST
 
 /* A long queue gets a second thread, even if the first thread is not waiting for the disk yet. */
 START_TEST(a_long_queue_gets_a_second_thread)
 {
-    create_queues(2, JOBS);
-    let_pass(&disks[0].files, 0);
-    submit_all(0, 1, 0);
-    check_run(0, 0, 1);
-    submit_all(1, 4 * DISK_QUEUE_BATCH, 0);
-    await(&disks[0].files.arrived, 2);
-    let_pass(&disks[0].files, FREELY);
-    await(&ended, 1 + 4 * DISK_QUEUE_BATCH);
-    ck_assert_uint_eq(disks[0].most_inside, 2);
+    create_queues(/* threads */ 2, JOBS);
+    close_gate(&disks[0].files);
+    submit_jobs(RANGE(.first = 0, .count = 1));
+    expect_run(0, RANGE(.first = 0, .count = 1));
+    submit_jobs(RANGE(.first = 1, .count = 4 * DISK_QUEUE_BATCH));
+    wait_for_count(&disks[0].files.arrived, 2);
+    open_gate(&disks[0].files);
+    wait_for_ended_jobs(1 + 4 * DISK_QUEUE_BATCH);
+    ck_assert_uint_eq(disks[0].most_running, 2);
 }
 END_TEST
 
@@ -298,103 +340,125 @@ END_TEST
  * run. */
 START_TEST(threads_are_bounded)
 {
-    create_queues(2, JOBS);
-    let_pass(&disks[0].disk, 0);
+    create_queues(/* threads */ 2, JOBS);
+    close_gate(&disks[0].disk);
 
     /* Both threads wait for the disk. */
-    submit_all(0, 1, 0);
-    await(&disks[0].disk.arrived, 1);
-    submit_all(1, 1, 0);
-    await(&disks[0].disk.arrived, 2);
+    submit_jobs(RANGE(.first = 0, .count = 1));
+    wait_for_count(&disks[0].disk.arrived, 1);
+    submit_jobs(RANGE(.first = 1, .count = 1));
+    wait_for_count(&disks[0].disk.arrived, 2);
 
-    submit_all(2, 7, 0);
+    submit_jobs(RANGE(.first = 2, .count = 7));
     let_pass(&disks[0].disk, 1);
-    check_run(2, 2, 7);
+    expect_run(2, RANGE(.first = 2, .count = 7));
 
-    let_pass(&disks[0].disk, FREELY);
-    await(&ended, 9);
-    ck_assert_uint_eq(disks[0].most_inside, 2);
+    open_gate(&disks[0].disk);
+    wait_for_ended_jobs(9);
+    ck_assert_uint_eq(disks[0].most_running, 2);
 }
 END_TEST
 
 /* A disk that hangs holds up no other disk, however many jobs wait for it. */
 START_TEST(other_disks_continue_while_a_disk_hangs)
 {
-    create_queues(2, JOBS);
+    create_queues(/* threads */ 2, JOBS);
 
-    let_pass(&disks[0].disk, 0);
-    let_pass(&disks[1].files, 0);
-    for (unsigned device = 0; device < 2; device++)
-        submit_all(100 * device, 100, device);
+    close_gate(&disks[0].disk);
+    close_gate(&disks[1].files);
+    submit_jobs(RANGE(.first = 0, .count = 100, .device = 0));
+    submit_jobs(RANGE(.first = 100, .count = 100, .device = 1));
 
-    /* Jobs for the other disks complete while two disks hang. */
-    for (unsigned i = 200; i < 300; i++) {
-        submit_all(i, 1, 2 + i % 2);
-        await(&ended, i - 199);
+    /* Jobs for disks 2 and 3 complete while the first two disks hang. */
+    for (unsigned done = 0; done < 100; done += 2) {
+        submit_jobs(RANGE(.first = 200 + done, .count = 1, .device = 2));
+        wait_for_ended_jobs(done + 1);
+        submit_jobs(RANGE(.first = 200 + done + 1, .count = 1, .device = 3));
+        wait_for_ended_jobs(done + 2);
     }
 
-    let_pass(&disks[0].disk, FREELY);
-    let_pass(&disks[1].files, FREELY);
-    await(&ended, 300);
-    for (unsigned n = 0; n < begun; n++)
+    open_gate(&disks[0].disk);
+    open_gate(&disks[1].files);
+    wait_for_ended_jobs(300);
+    for (unsigned n = 0; n < runs_begun; n++)
         ck_assert_uint_lt(runs[n].device, DEVICES); /* No run has jobs of several disks. */
 }
 END_TEST
 
 START_TEST(a_job_beyond_the_bound_is_refused)
 {
-    enum { WAITING = 5 };
-    create_queues(2, WAITING);
-    let_pass(&disks[0].files, 0);
-    submit_all(0, 1, 0);
-    check_run(0, 0, 1); /* This job has left the queue. */
+    enum { WAITING = 5, REFUSED_JOB = 1 + WAITING, OTHER_DISKS_JOB, SECOND_ROUND };
+    create_queues(/* threads */ 2, WAITING);
+    close_gate(&disks[0].files);
+    submit_jobs(RANGE(.first = 0, .count = 1));
+    expect_run(0, RANGE(.first = 0, .count = 1)); /* This job has left the queue. */
 
-    /* A job beyond the bound is refused, and never completes. */
-    submit_all(1, WAITING, 0);
-    ck_assert(!submit(1 + WAITING, 0));
-    submit_all(2 + WAITING, 1, 1); /* Each disk has its own bound. */
-    await(&ended, 1);
-    let_pass(&disks[0].files, FREELY);
-    await(&ended, 2 + WAITING);
-    ck_assert_uint_eq(jobs[1 + WAITING].ended, 0);
+    /* The queue fills up, and refuses the next job. */
+    submit_jobs(RANGE(.first = 1, .count = WAITING));
+    ck_assert(!submit(REFUSED_JOB, /* device */ 0));
 
-    submit_all(1 + WAITING, 1, 0); /* The queue has its full capacity again. */
-    await(&ended, 3 + WAITING);
+    /* Each disk has its own bound. */
+    submit_jobs(RANGE(.first = OTHER_DISKS_JOB, .count = 1, .device = 1));
+    unsigned completed = 1;
+    wait_for_ended_jobs(completed);
 
-    /* The bound still applies afterwards. */
-    let_pass(&disks[0].files, 0);
-    submit_all(10 + WAITING, 1, 0);
-    await(&disks[0].files.arrived, 4); /* This is the disk's fourth run. */
-    submit_all(11 + WAITING, WAITING, 0);
-    ck_assert(!submit(11 + 2 * WAITING, 0));
-    let_pass(&disks[0].files, FREELY);
-    await(&ended, 4 + 2 * WAITING);
+    /* The accepted jobs complete, but the refused job does not. */
+    open_gate(&disks[0].files);
+    completed += 1 + WAITING;
+    wait_for_ended_jobs(completed);
+    ck_assert_uint_eq(jobs[REFUSED_JOB].ended, 0);
+
+    /* The empty queue accepts that job. */
+    submit_jobs(RANGE(.first = REFUSED_JOB, .count = 1));
+    completed++;
+    wait_for_ended_jobs(completed);
+
+    /* The same bound still applies afterwards. */
+    close_gate(&disks[0].files);
+    submit_jobs(RANGE(.first = SECOND_ROUND, .count = 1));
+    wait_for_count(&disks[0].files.arrived, 4); /* This is the disk's fourth run. */
+    submit_jobs(RANGE(.first = SECOND_ROUND + 1, .count = WAITING));
+    ck_assert(!submit(SECOND_ROUND + 1 + WAITING, /* device */ 0));
+    open_gate(&disks[0].files);
+    completed += 1 + WAITING;
+    wait_for_ended_jobs(completed);
 }
 END_TEST
 
 START_TEST(a_long_queue_is_split_into_full_runs)
 {
-    create_queues(1, JOBS);
-    let_pass(&disks[0].files, 0);
-    submit_all(0, 1, 0);
-    check_run(0, 0, 1);
-    submit_all(1, 2 * DISK_QUEUE_BATCH + 3, 0);
-    let_pass(&disks[0].files, FREELY);
-    await(&ended, 1 + 2 * DISK_QUEUE_BATCH + 3);
-    check_run(1, 1, DISK_QUEUE_BATCH);
-    check_run(2, 1 + DISK_QUEUE_BATCH, DISK_QUEUE_BATCH);
-    check_run(3, 1 + 2 * DISK_QUEUE_BATCH, 3);
-    ck_assert_uint_eq(begun, 4);
+    create_queues(/* threads */ 1, JOBS);
+    close_gate(&disks[0].files);
+    submit_jobs(RANGE(.first = 0, .count = 1));
+    expect_run(0, RANGE(.first = 0, .count = 1));
+    submit_jobs(RANGE(.first = 1, .count = 2 * DISK_QUEUE_BATCH + 3));
+    open_gate(&disks[0].files);
+    wait_for_ended_jobs(1 + 2 * DISK_QUEUE_BATCH + 3);
+    expect_run(1, RANGE(.first = 1, .count = DISK_QUEUE_BATCH));
+    expect_run(2, RANGE(.first = 1 + DISK_QUEUE_BATCH, .count = DISK_QUEUE_BATCH));
+    expect_run(3, RANGE(.first = 1 + 2 * DISK_QUEUE_BATCH, .count = 3));
+    ck_assert_uint_eq(runs_begun, 4);
 }
 END_TEST
 
-static void *submit_half(void *arg)
+enum { SUBMITTERS = 2, BUSY_DISKS = 3, THREADS_PER_DISK = 3 };
+
+struct submitter {
+    pthread_t thread;
+    unsigned first_job;
+    unsigned refused;
+};
+
+/* Submits every second job, to each of the busy disks in turn. */
+static void *submit_every_second_job(void *arg)
 {
-    unsigned half = *(unsigned *)arg;
-    unsigned refused = 0;
-    for (unsigned i = half; i < JOBS; i += 2)
-        refused += !submit(i, i / 2 % 3);
-    *(unsigned *)arg = refused;
+    struct submitter *submitter = arg;
+    unsigned device = 0;
+    for (unsigned number = submitter->first_job; number < JOBS; number += SUBMITTERS) {
+        if (!submit(number, device))
+            submitter->refused++;
+        device = (device + 1) % BUSY_DISKS;
+    }
     return NULL;
 }
 
@@ -402,27 +466,28 @@ static void *submit_half(void *arg)
  * once. */
 START_TEST(every_job_completes_exactly_once)
 {
-    create_queues(3, JOBS);
-    pthread_t threads[2];
-    unsigned halves[2] = {0, 1};
+    create_queues(THREADS_PER_DISK, JOBS);
 
-    for (unsigned i = 0; i < 2; i++)
-        ck_assert_int_eq(pthread_create(&threads[i], NULL, submit_half, &halves[i]), 0);
-    for (unsigned i = 0; i < 2; i++) {
-        ck_assert_int_eq(pthread_join(threads[i], NULL), 0);
-        ck_assert_uint_eq(halves[i], 0);
+    struct submitter submitters[SUBMITTERS] = {{.first_job = 0}, {.first_job = 1}};
+    for (unsigned i = 0; i < SUBMITTERS; i++)
+        ck_assert_int_eq(
+            pthread_create(&submitters[i].thread, NULL, submit_every_second_job, &submitters[i]),
+            0);
+    for (unsigned i = 0; i < SUBMITTERS; i++) {
+        ck_assert_int_eq(pthread_join(submitters[i].thread, NULL), 0);
+        ck_assert_uint_eq(submitters[i].refused, 0);
     }
-    await(&ended, JOBS);
+    wait_for_ended_jobs(JOBS);
 
     /* Every job was part of one run, and no disk had more than three threads. */
     unsigned noted = 0;
-    for (unsigned n = 0; n < begun; n++) {
+    for (unsigned n = 0; n < runs_begun; n++) {
         ck_assert_uint_lt(runs[n].device, DEVICES);
         noted += runs[n].count;
     }
     ck_assert_uint_eq(noted, JOBS);
-    for (unsigned i = 0; i < 3; i++)
-        ck_assert_uint_le(disks[i].most_inside, 3);
+    for (unsigned i = 0; i < BUSY_DISKS; i++)
+        ck_assert_uint_le(disks[i].most_running, THREADS_PER_DISK);
 }
 END_TEST
 
@@ -437,7 +502,7 @@ int main(void)
                                   a_long_queue_is_split_into_full_runs,
                                   every_job_completes_exactly_once,
                                   NULL};
-    Suite *suite = suite_create("volume queue");
+    Suite *suite = suite_create("volume_queue");
     tcase_add_checked_fixture(suite_case(suite, "queue", tests), setup, teardown);
     return suite_run(suite);
 }

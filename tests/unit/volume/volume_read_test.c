@@ -4,6 +4,9 @@
  * The read test finds a dead disk by reading past the kernel's caches. It reads the identity file,
  * .larder/id, and searches for another file if that fails. The file that has worked is the
  * `substitute`, with which the next read test begins.
+ *
+ * From volume_dir.h, dir_make() creates the directory `dir`, write_file() writes a file below it,
+ * and dir_open() opens it as a volume, whose subvolumes are then in `all`.
  */
 #include "volume/disk/read_test.h"
 
@@ -14,18 +17,23 @@
 #include "tests/unit/volume/volume_dir.h"
 #include "volume/disk/subvolume.h"
 
-static const char *bad_paths; /* A direct read fails if the path contains this, so "" fails all. */
+#define EVERY_PATH ""
+#define NO_PATH    "nothing"
+
+static const char *bad_paths; /* A direct read fails if its path contains this text. */
 static int error;             /* The errno of those failures. */
 static unsigned failures;     /* Their number, without those for EINVAL and ENOENT. */
 
-/* Drops O_DIRECT, which the file system of the test may lack. */
+/* Fails the direct reads of `bad_paths`. For other paths it drops O_DIRECT, which the file system
+ * of the test may lack. */
 int __real_openat(int dir_fd, const char *path, int flags, ...);
 int __wrap_openat(int dir_fd, const char *path, int flags, ...);
 int __wrap_openat(int dir_fd, const char *path, int flags, ...)
 {
     if (!(flags & O_DIRECT) || !strstr(path, bad_paths))
         return __real_openat(dir_fd, path, flags & ~O_DIRECT, 0600);
-    failures += error != EINVAL && error != ENOENT;
+    if (error != EINVAL && error != ENOENT)
+        failures++;
     errno = error;
     return -1;
 }
@@ -43,21 +51,28 @@ static const struct {
     unsigned objects;
     enum read_result expected;
 } rows[] = {
-    {"a healthy disk", "nothing", EIO, 1, READ_PASSED},
-    {"one bad sector", "/id", EIO, 1, READ_PASSED},
-    {"a bad directory", ".larder", EIO, 20, READ_PASSED},
-    {"a dead disk", "", EIO, 1, READ_FAILED},
-    {"a dead disk with many files", "", EIO, 20, READ_FAILED},
-    {"a bad medium", "", ENODATA, 1, READ_FAILED},
-    {"no second file", "", EIO, 0, READ_EMPTY},
-    {"no direct I/O", "", EINVAL, 1, READ_PASSED},
-    {"objects without an identity", "/id", ENOENT, 1, READ_PASSED},
-    {"a new disk", "/id", ENOENT, 0, READ_EMPTY},
-    {"no descriptors", "", EMFILE, 1, READ_UNKNOWN},
+    {"a healthy disk", .bad_paths = NO_PATH, .error = EIO, .objects = 1, .expected = READ_PASSED},
+    {"one bad sector", .bad_paths = "/id", .error = EIO, .objects = 1, .expected = READ_PASSED},
+    {"a bad directory", .bad_paths = ".larder", .error = EIO, .objects = 20,
+     .expected = READ_PASSED},
+    {"a dead disk", .bad_paths = EVERY_PATH, .error = EIO, .objects = 1, .expected = READ_FAILED},
+    {"a dead disk with many files", .bad_paths = EVERY_PATH, .error = EIO, .objects = 20,
+     .expected = READ_FAILED},
+    {"a bad medium", .bad_paths = EVERY_PATH, .error = ENODATA, .objects = 1,
+     .expected = READ_FAILED},
+    {"no second file", .bad_paths = EVERY_PATH, .error = EIO, .objects = 0, .expected = READ_EMPTY},
+    {"no direct I/O", .bad_paths = EVERY_PATH, .error = EINVAL, .objects = 1,
+     .expected = READ_PASSED},
+    {"objects without an identity", .bad_paths = "/id", .error = ENOENT, .objects = 1,
+     .expected = READ_PASSED},
+    {"a new disk", .bad_paths = "/id", .error = ENOENT, .objects = 0, .expected = READ_EMPTY},
+    {"no descriptors", .bad_paths = EVERY_PATH, .error = EMFILE, .objects = 1,
+     .expected = READ_UNKNOWN},
 };
 
-/* Gives each object a file beside the identity too. The empty file must never count as read. */
-static void fill(unsigned objects)
+/* Writes the identity file, the objects, and as many further files in .larder. It also writes an
+ * empty lock file, which must never count as read. */
+static void fill_disk(unsigned objects)
 {
     char path[32];
     write_file(".larder/id", "identity");
@@ -75,7 +90,7 @@ START_TEST(only_a_disk_that_reads_nothing_fails)
     FOR_EACH (row, rows) {
         SCOPED_BUF substitute = BUF_INIT;
         dir_make();
-        fill(row->objects);
+        fill_disk(row->objects);
         int fd = open(dir, O_RDONLY | O_DIRECTORY);
         bad_paths = row->bad_paths;
         error = row->error;
@@ -87,7 +102,9 @@ START_TEST(only_a_disk_that_reads_nothing_fails)
         /* The next test avoids the bad sectors. */
         failures = 0;
         ck_row(read_test_run(fd, ".", &substitute) == row->expected);
-        ck_row(row->expected != READ_PASSED || failures == 0);
+        if (row->expected == READ_PASSED)
+            ck_row(failures == 0);
+
         (void)close(fd);
         dir_remove();
     }
@@ -98,15 +115,15 @@ END_TEST
 START_TEST(a_search_that_gives_up_does_not_prove_a_disk_empty)
 {
     SCOPED_BUF substitute = BUF_INIT;
-    bad_paths = "";
+    bad_paths = EVERY_PATH;
     error = EIO;
     dir_make();
-    fill(0);
+    fill_disk(/* objects */ 0);
     int fd = open(dir, O_RDONLY | O_DIRECTORY);
     for (int i = 0; i < 10000; i++) {
         char name[16];
         (void)snprintf(name, sizeof name, "%d", i);
-        ck_assert(!linkat(fd, ".larder/lock", fd, name, 0));
+        ck_assert_int_eq(linkat(fd, ".larder/lock", fd, name, 0), 0);
     }
 
     ck_assert_int_eq(read_test_run(fd, ".", &substitute), READ_UNKNOWN);
@@ -116,7 +133,7 @@ START_TEST(a_search_that_gives_up_does_not_prove_a_disk_empty)
 END_TEST
 
 /* Runs the periodic check of a disk, and returns the time of its last valid read test, or 0. */
-static uint64_t time_of_test(void)
+static uint64_t run_periodic_check(void)
 {
     struct subvolume_report report;
     struct subvolume *sub = subvolumes_find(all, 0);
@@ -125,17 +142,20 @@ static uint64_t time_of_test(void)
     return report.tested_ms;
 }
 
-START_TEST(a_test_that_could_not_be_made_does_not_count)
+START_TEST(a_read_test_without_a_free_descriptor_does_not_count)
 {
-    bad_paths = "";
+    bad_paths = EVERY_PATH;
     error = EMFILE;
     dir_make();
     write_file("sv00/aa/bb/object", "content");
     dir_open();
-    ck_assert_uint_eq(time_of_test(), 0);
+    uint64_t tested_ms = run_periodic_check();
+    ck_assert_uint_eq(tested_ms, 0);
 
-    bad_paths = "nothing";
-    ck_assert_uint_gt(time_of_test(), 0);
+    bad_paths = NO_PATH;
+    tested_ms = run_periodic_check();
+    ck_assert_uint_gt(tested_ms, 0);
+
     dir_close();
     dir_remove();
 }
@@ -145,7 +165,7 @@ int main(void)
 {
     const TTest *const tests[] = {only_a_disk_that_reads_nothing_fails,
                                   a_search_that_gives_up_does_not_prove_a_disk_empty,
-                                  a_test_that_could_not_be_made_does_not_count, NULL};
+                                  a_read_test_without_a_free_descriptor_does_not_count, NULL};
     Suite *suite = suite_create("volume_read_test");
     (void)suite_case(suite, "read_test", tests);
     return suite_run(suite);

@@ -63,7 +63,7 @@ static unsigned count_temp_files(void)
     return count;
 }
 
-START_TEST(test_a_failed_puts_file_is_removed_but_not_another_uploads)
+START_TEST(a_failed_puts_file_is_removed_but_not_another_uploads)
 {
     struct writing *slow_upload;
     struct writing_end end = {0};
@@ -88,7 +88,7 @@ START_TEST(test_a_failed_puts_file_is_removed_but_not_another_uploads)
 END_TEST
 
 /* A tombstone is a file that records the deletion of a key. It too begins as a temporary file. */
-START_TEST(test_a_failed_tombstones_file_is_removed)
+START_TEST(a_failed_tombstones_file_is_removed)
 {
     const struct key key = {.bytes = "/k", .len = 2};
     const uint64_t generation = 1;
@@ -107,7 +107,7 @@ START_TEST(test_a_failed_tombstones_file_is_removed)
 }
 END_TEST
 
-START_TEST(test_a_file_from_before_a_read_only_start_is_removed)
+START_TEST(a_file_from_before_a_read_only_start_is_removed)
 {
     create_subvolume_on_fake_disk();
     write_file("sv00/.larder/tmp/0123456789abcdef-1", "left");
@@ -125,10 +125,10 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("volume temp files");
+    Suite *suite = suite_create("volume_temp_files");
     dir_case(suite, "removal",
-             (const TTest *const[]){test_a_failed_puts_file_is_removed_but_not_another_uploads,
-                                    test_a_failed_tombstones_file_is_removed,
-                                    test_a_file_from_before_a_read_only_start_is_removed, NULL});
+             (const TTest *const[]){a_failed_puts_file_is_removed_but_not_another_uploads,
+                                    a_failed_tombstones_file_is_removed,
+                                    a_file_from_before_a_read_only_start_is_removed, NULL});
     return suite_run(suite);
 }

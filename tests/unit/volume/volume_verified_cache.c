@@ -1,13 +1,17 @@
-/* Tests the cache of recently verified objects, and the memory budget for responses. The cache
+/*
+ * Tests the cache of recently verified objects, and the memory budget for responses. The cache
  * remembers which files were recently compared with their MD5, so that a read need not verify them
- * again. It identifies a file by its device, inode, ctime and size. */
+ * again. It identifies a file by its device, inode, ctime and size.
+ *
+ * The fixture provides an empty `cache`.
+ */
 #include <pthread.h>
 #include <stdlib.h>
 #include <sys/stat.h>
 
 #include "common/base/attr.h"
 #include "common/base/loop.h"
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 #include "volume/objects/memory_budget.h"
 #include "volume/objects/store.h"
 #include "volume/objects/verified_cache.h"
@@ -25,214 +29,282 @@ static void teardown(void)
     verified_cache_free(cache);
 }
 
-static struct verified_file identify(dev_t device, ino_t inode, struct timespec changed, off_t size)
+enum { INODE = 5, FILE_SIZE = 1000 };
+
+/* Returns the status of a file. Only its inode differs from call to call. */
+static struct stat stat_of(ino_t inode)
 {
-    const struct stat file = {
-        .st_dev = device, .st_ino = inode, .st_ctim = changed, .st_size = size};
-    return store_identify_file(&file);
+    return (struct stat){.st_dev = 7,
+                         .st_ino = inode,
+                         .st_ctim = {.tv_sec = 1700000000, .tv_nsec = 123456789},
+                         .st_size = FILE_SIZE};
 }
 
 static struct verified_file file_of(ino_t inode)
 {
-    return identify(7, inode, (struct timespec){1700000000, 123456789}, 1000);
+    const struct stat info = stat_of(inode);
+    return store_identify_file(&info);
 }
 
-START_TEST(test_a_file_is_cached_until_it_is_removed)
+/* Adds the file at the current time, without attributes. */
+static void add_now(const struct verified_file *file)
 {
-    struct verified_file file = file_of(5);
-    ck_assert(!verified_cache_has(cache, &file, loop_now_ms()));
-    verified_cache_add(cache, &file, NULL, loop_now_ms());
-    ck_assert(verified_cache_has(cache, &file, loop_now_ms()));
+    verified_cache_add(cache, file, NULL, loop_now_ms());
+}
+
+static bool is_cached(const struct verified_file *file)
+{
+    return verified_cache_has(cache, file, loop_now_ms());
+}
+
+START_TEST(a_file_is_cached_until_it_is_removed)
+{
+    struct verified_file file = file_of(INODE);
+    ck_assert(!is_cached(&file));
+
+    add_now(&file);
+    ck_assert(is_cached(&file));
+
     verified_cache_remove(cache, &file);
-    ck_assert(!verified_cache_has(cache, &file, loop_now_ms()));
+    ck_assert(!is_cached(&file));
+
     verified_cache_remove(cache, &file); /* A second removal is harmless. */
 }
 END_TEST
 
-/* Every field that distinguishes one file, or one state of a file, from another must match. */
-START_TEST(test_every_field_counts)
+static bool is_cached_with_status(const struct stat *info)
 {
-    const struct timespec changed = {1700000000, 123456789};
-    struct verified_file file = file_of(5);
-    const struct verified_file others[] = {
-        identify(8, 5, changed, 1000),
-        identify(7, 6, changed, 1000),
-        identify(7, 5, (struct timespec){1700000000, 123456790}, 1000),
-        identify(7, 5, (struct timespec){1700000001, 123456789}, 1000),
-        identify(7, 5, changed, 1001),
-    };
+    const struct verified_file file = store_identify_file(info);
+    return is_cached(&file);
+}
 
-    verified_cache_add(cache, &file, NULL, loop_now_ms());
-    for (size_t i = 0; i < sizeof others / sizeof others[0]; i++)
-        ck_assert_msg(!verified_cache_has(cache, &others[i], loop_now_ms()), "%zu", i);
-    ck_assert(verified_cache_has(cache, &file, loop_now_ms()));
+START_TEST(a_file_that_differs_in_any_field_is_not_cached)
+{
+    struct verified_file file = file_of(INODE);
+    add_now(&file);
+
+    struct stat other_device = stat_of(INODE);
+    other_device.st_dev++;
+    ck_assert(!is_cached_with_status(&other_device));
+
+    struct stat other_inode = stat_of(INODE);
+    other_inode.st_ino++;
+    ck_assert(!is_cached_with_status(&other_inode));
+
+    struct stat a_nanosecond_later = stat_of(INODE);
+    a_nanosecond_later.st_ctim.tv_nsec++;
+    ck_assert(!is_cached_with_status(&a_nanosecond_later));
+
+    struct stat a_second_later = stat_of(INODE);
+    a_second_later.st_ctim.tv_sec++;
+    ck_assert(!is_cached_with_status(&a_second_later));
+
+    struct stat longer = stat_of(INODE);
+    longer.st_size++;
+    ck_assert(!is_cached_with_status(&longer));
+
+    ck_assert(is_cached(&file));
 }
 END_TEST
 
 /* A file has only one entry, for its newest state. */
-START_TEST(test_new_state_replaces_the_old)
+START_TEST(new_state_replaces_the_old)
 {
-    struct verified_file before = file_of(5);
-    struct verified_file after = identify(7, 5, (struct timespec){1700000009, 0}, 1000);
-    verified_cache_add(cache, &before, NULL, loop_now_ms());
-    verified_cache_add(cache, &after, NULL, loop_now_ms());
-    ck_assert(!verified_cache_has(cache, &before, loop_now_ms()));
-    ck_assert(verified_cache_has(cache, &after, loop_now_ms()));
+    struct verified_file before = file_of(INODE);
+    struct stat changed = stat_of(INODE);
+    changed.st_ctim = (struct timespec){.tv_sec = 1700000009};
+    struct verified_file after = store_identify_file(&changed);
+
+    add_now(&before);
+    add_now(&after);
+
+    ck_assert(!is_cached(&before));
+    ck_assert(is_cached(&after));
 }
 END_TEST
 
-START_TEST(test_an_entry_expires)
+START_TEST(an_entry_expires)
 {
-    struct verified_file file = file_of(5);
-    verified_cache_add(cache, &file, NULL, 1000);
-    ck_assert(verified_cache_has(cache, &file, 1000));
-    ck_assert(verified_cache_has(cache, &file, 1000 + VERIFIED_CACHE_MS - 1));
-    ck_assert(!verified_cache_has(cache, &file, 1000 + VERIFIED_CACHE_MS));
-    verified_cache_add(cache, &file, NULL, 1000 + VERIFIED_CACHE_MS);
-    ck_assert(verified_cache_has(cache, &file, 1000 + VERIFIED_CACHE_MS));
+    struct verified_file file = file_of(INODE);
+    const uint64_t added_ms = 1000;
+    const uint64_t expiry_ms = added_ms + VERIFIED_CACHE_MS;
+    verified_cache_add(cache, &file, NULL, added_ms);
+
+    ck_assert(verified_cache_has(cache, &file, added_ms));
+    ck_assert(verified_cache_has(cache, &file, expiry_ms - 1));
+    ck_assert(!verified_cache_has(cache, &file, expiry_ms));
+
+    /* An expired file can be added again. */
+    verified_cache_add(cache, &file, NULL, expiry_ms);
+    ck_assert(verified_cache_has(cache, &file, expiry_ms));
 }
 END_TEST
 
-START_TEST(test_attributes_are_cached_with_their_file)
+START_TEST(attributes_are_cached_with_their_file)
 {
-    struct verified_file file = file_of(5), changed = file_of(5);
-    struct store_object is = {.attributes = {.md5 = "0123456789abcdef0123456789abcdef",
-                                             .type = "application/octet-stream"},
-                              .headers = "Larder-Checksum: CRC64NVME AAAAAAAAAAA=\n"};
+    struct verified_file file = file_of(INODE);
+    struct store_object object = {.attributes = {.md5 = "0123456789abcdef0123456789abcdef",
+                                                 .type = "application/octet-stream"},
+                                  .headers = "Larder-Checksum: CRC64NVME AAAAAAAAAAA=\n"};
+    /* A hit must overwrite these values. */
     struct store_object got = {
         .attributes = {.type = "before", .unlinked = true, .malformed = true}};
 
     /* Attributes alone do not make a file verified, and a verified file may lack them. */
-    verified_cache_describe(cache, &file, &is);
-    ck_assert(!verified_cache_has(cache, &file, loop_now_ms()));
-    verified_cache_add(cache, &file, NULL, loop_now_ms());
+    verified_cache_describe(cache, &file, &object);
+    ck_assert(!is_cached(&file));
+    add_now(&file);
     ck_assert(!verified_cache_attributes(cache, &file, &got));
 
     /* They can be added later. */
-    verified_cache_describe(cache, &file, &is);
+    verified_cache_describe(cache, &file, &object);
     ck_assert(verified_cache_attributes(cache, &file, &got));
-    ck_assert_str_eq(got.attributes.md5, is.attributes.md5);
-    ck_assert_str_eq(got.attributes.type, is.attributes.type);
-    ck_assert_str_eq(got.headers, is.headers);
-    ck_assert(got.attributes.has_size && got.attributes.size == 1000 && got.attributes.has_headers);
-    ck_assert(!got.attributes.unlinked && !got.attributes.malformed);
+    ck_assert_str_eq(got.attributes.md5, object.attributes.md5);
+    ck_assert_str_eq(got.attributes.type, object.attributes.type);
+    ck_assert_str_eq(got.headers, object.headers);
+    ck_assert(got.attributes.has_size);
+    ck_assert_uint_eq(got.attributes.size, FILE_SIZE);
+    ck_assert(got.attributes.has_headers);
+    ck_assert(!got.attributes.unlinked);
+    ck_assert(!got.attributes.malformed);
 
     /* They do not apply to the file once it has changed. */
+    struct verified_file changed = file;
     changed.changed_ns++;
     ck_assert(!verified_cache_attributes(cache, &changed, &got));
-    verified_cache_add(cache, &changed, &is, loop_now_ms());
+    verified_cache_add(cache, &changed, &object, loop_now_ms());
     ck_assert(verified_cache_attributes(cache, &changed, &got));
 }
 END_TEST
 
-/* Attributes that are too long or invalid are not cached at all. */
-START_TEST(test_attributes_that_are_not_kept)
+START_TEST(a_file_with_long_attributes_is_cached_without_them)
 {
-    struct verified_file file = file_of(5);
-    struct store_object got,
-        longer = {.attributes.type = "application/of-a-type-that-is-rather-long",
-                  .headers = "Cache-Control: public, max-age=31536000, immutable\n"};
-    struct store_object broken = {.attributes.malformed = true};
-    verified_cache_add(cache, &file, &longer, loop_now_ms());
-    ck_assert(verified_cache_has(cache, &file, loop_now_ms()));
-    ck_assert(!verified_cache_attributes(cache, &file, &got));
-    verified_cache_describe(cache, &file, &broken);
+    struct verified_file file = file_of(INODE);
+    struct store_object object = {.attributes.type = "application/of-a-type-that-is-rather-long",
+                                  .headers =
+                                      "Cache-Control: public, max-age=31536000, immutable\n"};
+
+    verified_cache_add(cache, &file, &object, loop_now_ms());
+
+    ck_assert(is_cached(&file));
+    struct store_object got;
     ck_assert(!verified_cache_attributes(cache, &file, &got));
 }
 END_TEST
 
-START_TEST(test_inode_0_is_never_cached)
+START_TEST(malformed_attributes_are_not_cached)
+{
+    struct verified_file file = file_of(INODE);
+    add_now(&file);
+    struct store_object object = {.attributes.malformed = true};
+
+    verified_cache_describe(cache, &file, &object);
+
+    ck_assert(is_cached(&file));
+    struct store_object got;
+    ck_assert(!verified_cache_attributes(cache, &file, &got));
+}
+END_TEST
+
+START_TEST(inode_0_is_never_cached)
 {
     struct verified_file none = {.inode = 0};
-    verified_cache_add(cache, &none, NULL, loop_now_ms());
-    ck_assert(!verified_cache_has(cache, &none, loop_now_ms()));
+    add_now(&none);
+    ck_assert(!is_cached(&none));
 }
 END_TEST
 
 enum {
-    FITS = VERIFIED_CACHE_ENTRIES / 2,
-    MORE = VERIFIED_CACHE_ENTRIES * 4,
-    NEVER = VERIFIED_CACHE_ENTRIES * 5
+    HALF_CAPACITY = VERIFIED_CACHE_ENTRIES / 2,
+    FOUR_CAPACITIES = VERIFIED_CACHE_ENTRIES * 4,
+    FIRST_UNUSED_INODE = VERIFIED_CACHE_ENTRIES * 5
 };
 
 /* The cache keeps most of a working set that fits, and the newest entries of a larger set. It never
  * reports a file that was not added. */
-START_TEST(test_a_full_cache_keeps_the_newest_entries)
+START_TEST(a_full_cache_keeps_the_newest_entries)
 {
-    unsigned kept = 0;
-
     /* The inode's number also serves as the time, so later entries are newer. */
-    for (ino_t inode = 1; inode <= FITS; inode++) {
+    for (ino_t inode = 1; inode <= HALF_CAPACITY; inode++) {
         struct verified_file file = file_of(inode);
         verified_cache_add(cache, &file, NULL, inode);
     }
-    for (ino_t inode = 1; inode <= FITS; inode++) {
+    unsigned kept = 0;
+    for (ino_t inode = 1; inode <= HALF_CAPACITY; inode++) {
         struct verified_file file = file_of(inode);
         kept += verified_cache_has(cache, &file, inode);
     }
-    ck_assert_uint_gt(kept, FITS - FITS / 10);
+    ck_assert_uint_gt(kept, HALF_CAPACITY - HALF_CAPACITY / 10);
 
-    ino_t good = 0; /* One assertion per file would be slow. */
-    for (ino_t inode = 1; inode <= MORE; inode++) {
+    /* A new entry is always kept, even if the cache is full. */
+    unsigned found = 0;
+    for (ino_t inode = 1; inode <= FOUR_CAPACITIES; inode++) {
         struct verified_file file = file_of(inode);
         verified_cache_add(cache, &file, NULL, inode);
-        good += verified_cache_has(cache, &file, inode);
+        found += verified_cache_has(cache, &file, inode);
     }
-    ck_assert_uint_eq(good, MORE);
+    ck_assert_uint_eq(found, FOUR_CAPACITIES);
 
     /* No file that was never added is found. */
-    for (ino_t inode = NEVER; inode < NEVER + FITS; inode++) {
+    unsigned false_hits = 0;
+    for (ino_t inode = FIRST_UNUSED_INODE; inode < FIRST_UNUSED_INODE + HALF_CAPACITY; inode++) {
         struct verified_file file = file_of(inode);
-        good -= verified_cache_has(cache, &file, 1);
+        false_hits += verified_cache_has(cache, &file, /* now_ms */ 1);
     }
-    ck_assert_uint_eq(good, MORE);
+    ck_assert_uint_eq(false_hits, 0);
 }
 END_TEST
 
-/* Each thread has its own files, in cache sets that all threads share. */
+enum { THREADS = 4, FILES_PER_THREAD = 100 };
+
+/* Each thread has its own files, in cache sets that all threads share. Returns NULL unless the
+ * cache has reported a file that has changed or was removed. */
 static void *add_and_check(void *arg)
 {
     ino_t first = *(const ino_t *)arg;
     for (int round = 0; round < 200; round++) {
-        for (ino_t inode = first; inode < first + 100; inode++) {
-            struct verified_file file = file_of(inode), changed = file;
+        for (ino_t inode = first; inode < first + FILES_PER_THREAD; inode++) {
+            struct verified_file file = file_of(inode);
+            struct verified_file changed = file;
             changed.changed_ns++;
-            verified_cache_add(cache, &file, NULL, loop_now_ms());
-            if (verified_cache_has(cache, &changed, loop_now_ms()))
+            add_now(&file);
+            if (is_cached(&changed))
                 return arg;
             verified_cache_remove(cache, &file);
-            if (verified_cache_has(cache, &file, loop_now_ms()))
+            if (is_cached(&file))
                 return arg;
         }
     }
     return NULL;
 }
 
-START_TEST(test_threads_get_no_false_hits)
+START_TEST(threads_get_no_false_hits)
 {
-    pthread_t threads[4];
-    ino_t first[4];
-    for (unsigned i = 0; i < 4; i++) {
-        first[i] = 1 + i * 100;
+    pthread_t threads[THREADS];
+    ino_t first[THREADS];
+    for (unsigned i = 0; i < THREADS; i++) {
+        first[i] = 1 + i * FILES_PER_THREAD;
         ck_assert_int_eq(pthread_create(&threads[i], NULL, add_and_check, &first[i]), 0);
     }
-    for (unsigned i = 0; i < 4; i++) {
-        void *wrong;
-        ck_assert_int_eq(pthread_join(threads[i], &wrong), 0);
-        ck_assert_ptr_null(wrong);
+    for (unsigned i = 0; i < THREADS; i++) {
+        void *false_hit;
+        ck_assert_int_eq(pthread_join(threads[i], &false_hit), 0);
+        ck_assert_ptr_null(false_hit);
     }
 }
 END_TEST
 
-START_TEST(test_the_budget_refuses_more_than_is_left)
+START_TEST(the_budget_refuses_more_than_is_left)
 {
     struct memory_budget *budget = memory_budget_new(100);
     ck_assert_ptr_nonnull(budget);
     ck_assert(!memory_budget_take(budget, 101));
+
     ck_assert(memory_budget_take(budget, 60));
     ck_assert(!memory_budget_take(budget, 41));
     ck_assert(memory_budget_take(budget, 40));
     ck_assert(!memory_budget_take(budget, 1));
+
     memory_budget_release(budget, 60);
     ck_assert(memory_budget_take(budget, 60));
     memory_budget_free(budget);
@@ -241,18 +313,19 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {test_a_file_is_cached_until_it_is_removed,
-                                  test_every_field_counts,
-                                  test_new_state_replaces_the_old,
-                                  test_an_entry_expires,
-                                  test_attributes_are_cached_with_their_file,
-                                  test_attributes_that_are_not_kept,
-                                  test_inode_0_is_never_cached,
-                                  test_a_full_cache_keeps_the_newest_entries,
-                                  test_threads_get_no_false_hits,
-                                  test_the_budget_refuses_more_than_is_left,
+    const TTest *const tests[] = {a_file_is_cached_until_it_is_removed,
+                                  a_file_that_differs_in_any_field_is_not_cached,
+                                  new_state_replaces_the_old,
+                                  an_entry_expires,
+                                  attributes_are_cached_with_their_file,
+                                  a_file_with_long_attributes_is_cached_without_them,
+                                  malformed_attributes_are_not_cached,
+                                  inode_0_is_never_cached,
+                                  a_full_cache_keeps_the_newest_entries,
+                                  threads_get_no_false_hits,
+                                  the_budget_refuses_more_than_is_left,
                                   NULL};
-    Suite *suite = suite_create("volume trusted");
+    Suite *suite = suite_create("volume_verified_cache");
     tcase_add_checked_fixture(suite_case(suite, "table", tests), setup, teardown);
     return suite_run(suite);
 }
