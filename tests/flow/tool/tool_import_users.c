@@ -1,14 +1,15 @@
 /*
  * What `larder import --users` asks a master to store. Nobody may gain a permission.
  *
- * A row describes MinIO's export file, and what the store has already. The file has policies,
- * users, groups, service accounts (`jobs`), and the names of the policies of users (`attached`), of
- * groups (`of_groups`) and of external identities. JSON is written with single quotes.
+ * A row describes MinIO's export file, and what the store has already. JSON is written with single
+ * quotes. A service account is an access key that belongs to a user, its parent.
  *
- * The second member of a row lists the expected requests, such as "add ann +p in g; add job of
- * ann". "+p" is a policy, "in g" a group, "of ann" a parent, and "without ann" a member to remove.
- * A policy's document is shown as its Sid in parentheses, or as "(nothing)" if it denies
- * everything.
+ * A row's `requests` lists the expected requests, such as "add ann +p in g; add job of ann". "+p"
+ * is a policy, "in g" a group, "of ann" a parent, and "without ann" a member to remove. A policy's
+ * document is shown as its Sid in parentheses, or as "(nothing)" if it denies everything.
+ *
+ * The fake master refuses a request that contains "odd" as invalid, and one with "taken" because
+ * the name exists. It is unavailable for a request that contains "down".
  */
 #include <stdarg.h>
 
@@ -20,16 +21,16 @@
 #include "tools/larder/terminal/access_key.h"
 #include "tools/larder/terminal/output.h"
 
-/* The fake master refuses a request that contains "odd" or "taken", and fails one with "down". */
-#define READING             "{'Sid':'read'}"
-#define DENYING             "{'Sid':'deny','Effect':'Deny'}"
-#define ODD                 "{'Sid':'odd'}"
-#define SECRET              "'secretKey':'a-secret-key'"
-#define ANN                 "'ann':{" SECRET ",'status':'enabled'}"
-#define HAS(name, policies) "'" name "':{'policy':'" policies "'}"
+/* These are parts of the export file. The first three are policy documents. */
+#define READING                     "{'Sid':'read'}"
+#define DENYING                     "{'Sid':'deny','Effect':'Deny'}"
+#define UNENFORCEABLE               "{'Sid':'odd'}"
+#define SECRET                      "'secretKey':'a-secret-key'"
+#define ANN                         "'ann':{" SECRET ",'status':'enabled'}"
+#define POLICIES_OF(name, policies) "'" name "':{'policy':'" policies "'}"
 #define GROUP(name, status, member)                                                                \
     "'" name "':{'status':'" status "','members':['x','" member "']}"
-#define JOB(parent, policy)                                                                        \
+#define SERVICE_ACCOUNT(parent, policy)                                                            \
     "'job':{" SECRET ",'status':'on','groups':null,'parent':'" parent "','sessionPolicy':" policy  \
     "}"
 
@@ -47,18 +48,36 @@
 
 struct row {
     const char *name;
-    const char *changes; /* What the master is asked to store, as record() writes it. */
-    const char *policies, *users, *groups, *jobs, *attached, *of_groups, *external; /* The file. */
-    const char *old_keys, *old_policies;
+
+    /* The parts of the export file. */
+    const char *policies;
+    const char *users;
+    const char *groups;
+    const char *service_accounts;
+    const char *user_policies;
+    const char *group_policies;
+    const char *external_policies; /* The policies of identities from LDAP or the like. */
+
+    /* What the store has already. */
+    const char *old_keys;
+    const char *old_policies;
     const char *old_groups; /* If this is NULL, the master's release has no groups. */
-    const char *error;      /* A part of the error, or NULL if the import succeeds. */
-    const char *says;       /* A part of the standard output. */
-    bool is_dry_run, trusts_source_ip;
+
+    /* The options. */
+    bool is_dry_run;
+    bool trusts_source_ip;
+
+    /* The expected results. */
+    const char *requests;
+    const char *error; /* A part of the error, or NULL if the import succeeds. */
+    const char *says;  /* A part of the standard output. */
 };
 
 static const struct row *current;
-static struct buf changes, output, errors;
-static int status;
+static struct buf changes; /* The requests that the master has accepted. */
+static struct buf output;
+static struct buf errors;
+static int status; /* The status of the master's last response. */
 
 PRINTF_LIKE(2, 0) static void add_message(struct buf *out, const char *format, va_list args)
 {
@@ -93,17 +112,21 @@ FAKE(const char *, access_key_name, void)
     return "importer";
 }
 
+/* Packs the row's parts into an export file, and lets the real parser read it. */
 FAKE(bool, users_export_read, struct users_export *file, const char *path UNUSED, struct buf *why)
 {
-    const char *const parts[] = {current->policies, current->users,    current->groups,
-                                 current->jobs,     current->attached, current->of_groups,
-                                 current->external};
-    SCOPED_BUF text = BUF_INIT, archive = BUF_INIT;
+    const char *const parts[] = {current->policies,         current->users,
+                                 current->groups,           current->service_accounts,
+                                 current->user_policies,    current->group_policies,
+                                 current->external_policies};
+    SCOPED_BUF text = BUF_INIT;
     FOR_EACH (part, parts) {
         add_json(&text, "{");
         add_json(&text, or_else(*part, ""));
         add_json(&text, "}\n");
     }
+
+    SCOPED_BUF archive = BUF_INIT;
     pack_lines(&archive, text.data);
     return users_export_parse(file, archive.data, archive.len, why);
 }
@@ -126,7 +149,7 @@ static void record_names(const char *mark, const struct json *list)
 }
 
 /* Writes "ACTION NAME", the members that restrict the entry, and the Sid of its policy. */
-static void record(const struct json *request)
+static void record_request(const struct json *request)
 {
     const char *document = string_member(request, "document");
     const struct json *policies = json_member(request, "policies");
@@ -160,107 +183,224 @@ static void record(const struct json *request)
     }
 }
 
+static struct json *list_stored_entries(void)
+{
+    SCOPED_BUF text = BUF_INIT;
+    buf_addf(&text, "{'accounts':[%s],'policies':[%s]", or_else(current->old_keys, ""),
+             or_else(current->old_policies, ""));
+    if (current->old_groups)
+        buf_addf(&text, ",'groups':[%s]", current->old_groups);
+    buf_addc(&text, '}');
+
+    SCOPED_BUF json = BUF_INIT;
+    add_json(&json, text.data);
+    return json_parse(json.data, json.len, NULL);
+}
+
+static int status_for(const char *body)
+{
+    if (strstr(body, "down"))
+        return 503;
+    if (strstr(body, "odd"))
+        return 400;
+    if (strstr(body, "taken"))
+        return 412;
+    return 200;
+}
+
+/* Plays the master. A call without a body asks what the store has. */
 FAKE(struct json *, accounts_call, struct client *client UNUSED, struct accounts_call *call,
      struct buf *why UNUSED)
 {
-    SCOPED_BUF text = BUF_INIT, store = BUF_INIT;
-    if (!call->body) {
-        buf_addf(&text, "{'accounts':[%s],'policies':[%s]", or_else(current->old_keys, ""),
-                 or_else(current->old_policies, ""));
-        if (current->old_groups)
-            buf_addf(&text, ",'groups':[%s]", current->old_groups);
-        buf_addc(&text, '}');
-        add_json(&store, text.data);
-        return json_parse(store.data, store.len, NULL);
-    }
+    if (!call->body)
+        return list_stored_entries();
+
     const char *body = call->body->data;
     SCOPED_JSON *request = json_parse(body, strlen(body), NULL);
-    ck_assert(!call->query == !json_member(request, "group"));
-    status = strstr(body, "down")    ? 503
-             : strstr(body, "odd")   ? 400
-             : strstr(body, "taken") ? 412
-                                     : 200;
-    if (status == 200 && !json_has_text(json_member(request, "action"), "check"))
-        record(request);
-    return status == 200 ? json_parse("{}", 2, NULL) : NULL;
+    bool is_about_group = json_member(request, "group") != NULL;
+    ck_assert((call->query != NULL) == is_about_group);
+
+    status = status_for(body);
+    if (status != 200)
+        return NULL;
+    if (!json_has_text(json_member(request, "action"), "check"))
+        record_request(request);
+    return json_parse("{}", strlen("{}"), NULL);
 }
 
-static void expect(const struct row *row)
+/* Checks the row's file, imports it if the check passes, and compares the results with the row. */
+static void import_and_check(const struct row *row)
 {
     current = row;
     /* The source's access key, "minio", stands for MinIO's root user. */
     ck_assert(!setenv("AWS_ACCESS_KEY_ID", "minio", 1));
+
     bool ok = import_users_check(NULL, "file", row->trusts_source_ip);
-    ck_assert_msg(!changes.len && !output.len, "%s: the check has an effect", row->name);
-    ok = ok && import_users(NULL, "file", row->is_dry_run, "vault,");
-    ck_assert_msg(ok == !row->error && !strcmp(buf_text(&changes), row->changes) &&
-                      strstr(buf_text(&errors), or_else(row->error, "")) &&
-                      strstr(buf_text(&output), or_else(row->says, "")),
-                  "%s: '%s', '%s', '%s'", row->name, buf_text(&changes), buf_text(&errors),
-                  buf_text(&output));
+    ck_row(changes.len == 0);
+    ck_row(output.len == 0);
+    if (ok)
+        ok = import_users(NULL, "file", row->is_dry_run, "vault,");
+
+    ck_assert_msg(ok == (row->error == NULL), "%s: the errors are '%s'", row->name,
+                  buf_text(&errors));
+    ck_assert_msg(!strcmp(buf_text(&changes), row->requests), "%s: the requests are '%s'",
+                  row->name, buf_text(&changes));
+    ck_assert_msg(strstr(buf_text(&errors), or_else(row->error, "")), "%s: the errors are '%s'",
+                  row->name, buf_text(&errors));
+    ck_assert_msg(strstr(buf_text(&output), or_else(row->says, "")), "%s: the output is '%s'",
+                  row->name, buf_text(&output));
+
     buf_free(&changes);
     buf_free(&output);
     buf_free(&errors);
     current = NULL;
 }
 
-START_TEST(a_policys_name_keeps_its_meaning_or_denies_everything)
+START_TEST(a_policy_is_added_unless_its_name_has_another_meaning_in_larder)
 {
     static const struct row rows[] = {
-        {"a Deny comes first", "add d (nothing); add p (read); update d (deny)",
-         "'p':" READING ",'d':" DENYING, .says = "Policies: 2 added, 0 already"},
-        {"a dry run", "", "'d':" DENYING, ANN, .is_dry_run = true, .says = "Users: 1 to add"},
-        {"an identical policy", "", "'p':" READING, .old_policies = POLICY("p", FROM_MINIO),
+        {.name = "a Deny comes first",
+         .requests = "add d (nothing); add p (read); update d (deny)",
+         .policies = "'p':" READING ",'d':" DENYING,
+         .says = "Policies: 2 added, 0 already"},
+        {.name = "a dry run",
+         .requests = "",
+         .policies = "'d':" DENYING,
+         .users = ANN,
+         .is_dry_run = true,
+         .says = "Users: 1 to add"},
+        {.name = "an identical policy",
+         .requests = "",
+         .policies = "'p':" READING,
+         .old_policies = POLICY("p", FROM_MINIO),
          .says = "Policies: 0 added, 1 already"},
-        {"another text", "", "'p':" DENYING, ANN, .old_policies = POLICY("p", FROM_MINIO),
+        {.name = "another text",
+         .requests = "",
+         .policies = "'p':" DENYING,
+         .users = ANN,
+         .old_policies = POLICY("p", FROM_MINIO),
          .error = "'p' is different"},
-        {"another dialect", "", "'p':" READING, .old_policies = POLICY("p", OLD_READING),
+        {.name = "another dialect",
+         .requests = "",
+         .policies = "'p':" READING,
+         .old_policies = POLICY("p", OLD_READING),
          .error = "'p' is different"},
-
-        /* A policy that larder cannot enforce becomes a placeholder that denies everything. */
-        {"an unenforceable policy", "add p (nothing)", "'p':" ODD, .error = "denies everything",
-         .says = "1 not imported"},
-        {"an unenforceable built-in", "add readonly (nothing); update readonly (nothing)",
-         "'readonly':" ODD, .error = "denies everything"},
-        {"a placeholder stays", "", "'p':" ODD, .old_policies = POLICY("p", PLACEHOLDER),
-         .error = "denies everything"},
-        {"a placeholder is replaced", "update p (read); update d (deny)",
-         "'p':" READING ",'d':" DENYING,
-         .old_policies = POLICY("p", PLACEHOLDER) POLICY("d", PLACEHOLDER)},
-        {"a placeholder in use", "", "'p':" READING, .old_keys = KEY("own", "'policies':['p']"),
-         .old_policies = POLICY("p", PLACEHOLDER), .error = "'own' uses it"},
-
-        /* A built-in policy is replaced only if nothing uses it. */
-        {"another built-in", "add readonly (nothing); update readonly (read)",
-         "'readonly':" READING, .old_policies = POLICY("readonly", "'builtin':true"),
-         .says = "replaces"},
-        {"the same built-in", "", "'readonly':" READING,
-         .old_policies = POLICY("readonly", "'builtin':true," FROM_MINIO)},
-        {"a built-in in use", "", "'readonly':" READING,
-         .old_keys = OLD_ANN KEY("own", "'policies':['a','readonly']"),
-         .old_policies = POLICY("readonly", "'builtin':true"), .error = "'own' uses it"},
-        {"a subject's built-in", "", "'readonly':" READING,
-         .old_policies = POLICY("readonly", "'builtin':true,'has_subject':true"),
-         .error = "--oidc-subject"},
-
-        /* The import stops if the master does not settle a policy. */
-        {"a name that was just taken", "", "'taken':" READING, ANN, .error = "stopped"},
-        {"no verdict", "", "'p':" READING ",'q':{'Sid':'down'}", ANN, .error = "stopped"},
-
-        /* Conditions on addresses need --trust-source-ip. */
-        {"addresses", "", "'p':{'AWS:sourceip':1},'q':" READING, .error = "--trust-source-ip"},
-        {"trusted addresses", "add p ()", "'p':{'aws:SourceIp':1}", .trusts_source_ip = true},
-        {"a service account's addresses", "", .users = ANN,
-         .jobs = JOB("ann", "{'aws:SourceIp':1}"), .error = "--trust-source-ip"},
     };
 
     FOR_EACH (row, rows)
-        expect(row);
+        import_and_check(row);
+}
+END_TEST
+
+START_TEST(an_unenforceable_policy_becomes_a_placeholder_that_denies_everything)
+{
+    static const struct row rows[] = {
+        {.name = "an unenforceable policy",
+         .requests = "add p (nothing)",
+         .policies = "'p':" UNENFORCEABLE,
+         .error = "denies everything",
+         .says = "1 not imported"},
+        {.name = "an unenforceable built-in",
+         .requests = "add readonly (nothing); update readonly (nothing)",
+         .policies = "'readonly':" UNENFORCEABLE,
+         .error = "denies everything"},
+        {.name = "a placeholder stays",
+         .requests = "",
+         .policies = "'p':" UNENFORCEABLE,
+         .old_policies = POLICY("p", PLACEHOLDER),
+         .error = "denies everything"},
+        {.name = "a placeholder is replaced",
+         .requests = "update p (read); update d (deny)",
+         .policies = "'p':" READING ",'d':" DENYING,
+         .old_policies = POLICY("p", PLACEHOLDER) POLICY("d", PLACEHOLDER)},
+        {.name = "a placeholder in use",
+         .requests = "",
+         .policies = "'p':" READING,
+         .old_keys = KEY("own", "'policies':['p']"),
+         .old_policies = POLICY("p", PLACEHOLDER),
+         .error = "'own' uses it"},
+    };
+
+    FOR_EACH (row, rows)
+        import_and_check(row);
+}
+END_TEST
+
+START_TEST(a_built_in_policy_is_replaced_only_if_nothing_uses_it)
+{
+    static const struct row rows[] = {
+        {.name = "another built-in",
+         .requests = "add readonly (nothing); update readonly (read)",
+         .policies = "'readonly':" READING,
+         .old_policies = POLICY("readonly", "'builtin':true"),
+         .says = "replaces"},
+        {.name = "the same built-in",
+         .requests = "",
+         .policies = "'readonly':" READING,
+         .old_policies = POLICY("readonly", "'builtin':true," FROM_MINIO)},
+        {.name = "a built-in in use",
+         .requests = "",
+         .policies = "'readonly':" READING,
+         .old_keys = OLD_ANN KEY("own", "'policies':['a','readonly']"),
+         .old_policies = POLICY("readonly", "'builtin':true"),
+         .error = "'own' uses it"},
+        {.name = "a subject's built-in",
+         .requests = "",
+         .policies = "'readonly':" READING,
+         .old_policies = POLICY("readonly", "'builtin':true,'has_subject':true"),
+         .error = "--oidc-subject"},
+    };
+
+    FOR_EACH (row, rows)
+        import_and_check(row);
+}
+END_TEST
+
+START_TEST(the_import_stops_if_the_master_does_not_settle_a_policy)
+{
+    static const struct row rows[] = {
+        {.name = "a name that was just taken",
+         .requests = "",
+         .policies = "'taken':" READING,
+         .users = ANN,
+         .error = "stopped"},
+        {.name = "no verdict",
+         .requests = "",
+         .policies = "'p':" READING ",'q':{'Sid':'down'}",
+         .users = ANN,
+         .error = "stopped"},
+    };
+
+    FOR_EACH (row, rows)
+        import_and_check(row);
+}
+END_TEST
+
+START_TEST(conditions_on_addresses_need_trust_source_ip)
+{
+    static const struct row rows[] = {
+        {.name = "addresses",
+         .requests = "",
+         .policies = "'p':{'AWS:sourceip':1},'q':" READING,
+         .error = "--trust-source-ip"},
+        {.name = "trusted addresses",
+         .requests = "add p ()",
+         .policies = "'p':{'aws:SourceIp':1}",
+         .trusts_source_ip = true},
+        {.name = "a service account's addresses",
+         .requests = "",
+         .users = ANN,
+         .service_accounts = SERVICE_ACCOUNT("ann", "{'aws:SourceIp':1}"),
+         .error = "--trust-source-ip"},
+    };
+
+    FOR_EACH (row, rows)
+        import_and_check(row);
 }
 END_TEST
 
 /* The file has the user ann and the policies p and q. The store has both policies already. */
-#define P_AND_Q                                                                                    \
+#define ANN_P_AND_Q                                                                                \
     .policies = "'p':" READING ",'q':" READING,                                                    \
     .old_policies = POLICY("p", FROM_MINIO) POLICY("q", FROM_MINIO), .users = ANN
 #define UPLOADING "{'Statement':[" ALLOW(TO("PutObject") ON("*")) "]}"
@@ -268,300 +408,719 @@ END_TEST
 START_TEST(a_user_gets_all_of_its_policies_or_none)
 {
     static const struct row rows[] = {
-        {"its own", "add ann +q +p", P_AND_Q, .attached = HAS("ann", "q,,p,q")},
-        {"its groups", "add ann +p +q", P_AND_Q,
+        {.name = "its own",
+         .requests = "add ann +q +p",
+         ANN_P_AND_Q,
+         .user_policies = POLICIES_OF("ann", "q,,p,q")},
+        {.name = "its groups",
+         .requests = "add ann +p +q",
+         ANN_P_AND_Q,
          .groups = GROUP("g", "enabled", "ann") "," GROUP("h", "enabled", "ann"),
-         .of_groups = HAS("g", "p") "," HAS("h", "q")},
-        {"another's group", "add ann", P_AND_Q, .groups = GROUP("g", "disabled", "anna"),
-         .of_groups = HAS("g", "p")},
-        {"a disabled group", "add ann", P_AND_Q, .attached = HAS("ann", "p"),
+         .group_policies = POLICIES_OF("g", "p") "," POLICIES_OF("h", "q")},
+        {.name = "another's group",
+         .requests = "add ann",
+         ANN_P_AND_Q,
+         .groups = GROUP("g", "disabled", "anna"),
+         .group_policies = POLICIES_OF("g", "p")},
+        {.name = "a disabled group",
+         .requests = "add ann",
+         ANN_P_AND_Q,
+         .user_policies = POLICIES_OF("ann", "p"),
          .groups = GROUP("g", "disabled", "ann") "," GROUP("h", "enabled", "ann"),
          .error = "'g' is disabled"},
-        {"a missing policy", "add ann", P_AND_Q, .attached = HAS("ann", "p,gone,q"),
+        {.name = "a missing policy",
+         .requests = "add ann",
+         ANN_P_AND_Q,
+         .user_policies = POLICIES_OF("ann", "p,gone,q"),
          .error = "gets no rights"},
-        {"a refused policy", "add p (nothing); add ann", "'p':" ODD, ANN,
-         .attached = HAS("ann", "p"), .error = "gets no rights"},
-
-        /* A user may be disabled, invalid or refused. */
-        {"a disabled user", "add ann disabled", .users = "'ann':{" SECRET ",'status':'off'}"},
-        {"a reserved name", "", .users = "'anonymous':{" SECRET ",'status':'on'}",
-         .error = "reserves"},
-        {"no secret key", "", .users = "'ann':{'status':'on'}", .error = "a secret key"},
-        {"a taken name", "add ann", .users = "'taken':{" SECRET ",'status':'on'}," ANN,
-         .jobs = JOB("taken", "null"), .error = "'taken' was not imported",
-         .says = "Users: 1 added, 0 already present, 1 not"},
-        {"an outage", "", .users = "'down':{" SECRET ",'status':'on'}," ANN, .error = "stopped"},
-
-        /* An access key that exists already is compared, and gains nothing. */
-        {"the same user", "add ann +q +p", P_AND_Q, .attached = HAS("ann", "p,q"),
-         .old_keys = KEY("ann", "'policies':['q','p']"), .says = "Users: 0 added, 1 already"},
-        {"other policies", "", P_AND_Q, .attached = HAS("ann", "p"), .old_keys = OLD_ANN,
-         .error = "different rights"},
-        {"an admin of that name", "", .users = ANN, .jobs = JOB("ann", "null"),
-         .old_keys = MANAGER("ann"), .error = "different rights"},
-        {"disabled in larder", "", .users = ANN,
-         .old_keys = KEY("ann", "'policies':[],'status':'disabled'"), .error = "--status enabled"},
-        {"disabled in MinIO", "", .users = "'ann':{" SECRET ",'status':'disabled'}",
-         .old_keys = OLD_ANN, .error = "still enabled"},
-        {"a removed user", "", .old_keys = OLD_ANN, .says = "'ann' is only in larder"},
-        {"a removed service account", "", .old_keys = KEY("job", "'parent':'a'"),
-         .says = "'job' is only in larder"},
-
-        /* Users of an external directory are not imported. */
-        {"an LDAP user", "", .external = HAS("uid=x", "p"), .error = "LDAP"},
-        {"an unknown user", "", .attached = HAS("x", "p"), .error = "LDAP"},
-        {"no policy", "", .external = HAS("uid=x", "")},
-
-        {"a warning", "add p (); add ann +p", "'p':" UPLOADING, ANN, .attached = HAS("ann", "p"),
-         .says = "the policy 'p': uploads that set a lock"},
-
-        /* A malformed file is refused. */
-        {"members that are no list", "", .users = ANN,
-         .groups = "'g':{'status':'enabled','members':'ann'}", .error = "MinIO's format"},
-        {"a member that is no name", "", .groups = "'g':{'status':'enabled','members':[1]}",
-         .error = "MinIO's format"},
-        {"a list of policies", "", .of_groups = "'g':{'policy':['p']}", .error = "MinIO's format"},
+        {.name = "a refused policy",
+         .requests = "add p (nothing); add ann",
+         .policies = "'p':" UNENFORCEABLE,
+         .users = ANN,
+         .user_policies = POLICIES_OF("ann", "p"),
+         .error = "gets no rights"},
     };
 
     FOR_EACH (row, rows)
-        expect(row);
+        import_and_check(row);
 }
 END_TEST
 
+START_TEST(a_disabled_user_stays_disabled_and_an_invalid_user_is_reported)
+{
+    static const struct row rows[] = {
+        {.name = "a disabled user",
+         .requests = "add ann disabled",
+         .users = "'ann':{" SECRET ",'status':'off'}"},
+        {.name = "a reserved name",
+         .requests = "",
+         .users = "'anonymous':{" SECRET ",'status':'on'}",
+         .error = "reserves"},
+        {.name = "no secret key",
+         .requests = "",
+         .users = "'ann':{'status':'on'}",
+         .error = "a secret key"},
+        {.name = "a taken name",
+         .requests = "add ann",
+         .users = "'taken':{" SECRET ",'status':'on'}," ANN,
+         .service_accounts = SERVICE_ACCOUNT("taken", "null"),
+         .error = "'taken' was not imported",
+         .says = "Users: 1 added, 0 already present, 1 not"},
+        {.name = "an outage",
+         .requests = "",
+         .users = "'down':{" SECRET ",'status':'on'}," ANN,
+         .error = "stopped"},
+    };
+
+    FOR_EACH (row, rows)
+        import_and_check(row);
+}
+END_TEST
+
+START_TEST(an_existing_access_key_is_compared_and_gains_nothing)
+{
+    static const struct row rows[] = {
+        {.name = "the same user",
+         .requests = "add ann +q +p",
+         ANN_P_AND_Q,
+         .user_policies = POLICIES_OF("ann", "p,q"),
+         .old_keys = KEY("ann", "'policies':['q','p']"),
+         .says = "Users: 0 added, 1 already"},
+        {.name = "other policies",
+         .requests = "",
+         ANN_P_AND_Q,
+         .user_policies = POLICIES_OF("ann", "p"),
+         .old_keys = OLD_ANN,
+         .error = "different rights"},
+        {.name = "an admin of that name",
+         .requests = "",
+         .users = ANN,
+         .service_accounts = SERVICE_ACCOUNT("ann", "null"),
+         .old_keys = MANAGER("ann"),
+         .error = "different rights"},
+        {.name = "disabled in larder",
+         .requests = "",
+         .users = ANN,
+         .old_keys = KEY("ann", "'policies':[],'status':'disabled'"),
+         .error = "--status enabled"},
+        {.name = "disabled in MinIO",
+         .requests = "",
+         .users = "'ann':{" SECRET ",'status':'disabled'}",
+         .old_keys = OLD_ANN,
+         .error = "still enabled"},
+        {.name = "a removed user",
+         .requests = "",
+         .old_keys = OLD_ANN,
+         .says = "'ann' is only in larder"},
+        {.name = "a removed service account",
+         .requests = "",
+         .old_keys = KEY("job", "'parent':'a'"),
+         .says = "'job' is only in larder"},
+    };
+
+    FOR_EACH (row, rows)
+        import_and_check(row);
+}
+END_TEST
+
+START_TEST(users_of_an_external_directory_are_not_imported)
+{
+    static const struct row rows[] = {
+        {.name = "an LDAP user",
+         .requests = "",
+         .external_policies = POLICIES_OF("uid=x", "p"),
+         .error = "LDAP"},
+        {.name = "an unknown user",
+         .requests = "",
+         .user_policies = POLICIES_OF("x", "p"),
+         .error = "LDAP"},
+        {.name = "no policy", .requests = "", .external_policies = POLICIES_OF("uid=x", "")},
+    };
+
+    FOR_EACH (row, rows)
+        import_and_check(row);
+}
+END_TEST
+
+START_TEST(a_policy_that_allows_uploads_gets_a_warning_about_locks)
+{
+    static const struct row rows[] = {
+        {.name = "a warning",
+         .requests = "add p (); add ann +p",
+         .policies = "'p':" UPLOADING,
+         .users = ANN,
+         .user_policies = POLICIES_OF("ann", "p"),
+         .says = "the policy 'p': uploads that set a lock"},
+    };
+
+    FOR_EACH (row, rows)
+        import_and_check(row);
+}
+END_TEST
+
+START_TEST(a_malformed_file_is_refused)
+{
+    static const struct row rows[] = {
+        {.name = "members that are no list",
+         .requests = "",
+         .users = ANN,
+         .groups = "'g':{'status':'enabled','members':'ann'}",
+         .error = "MinIO's format"},
+        {.name = "a member that is no name",
+         .requests = "",
+         .groups = "'g':{'status':'enabled','members':[1]}",
+         .error = "MinIO's format"},
+        {.name = "a list of policies",
+         .requests = "",
+         .group_policies = "'g':{'policy':['p']}",
+         .error = "MinIO's format"},
+    };
+
+    FOR_EACH (row, rows)
+        import_and_check(row);
+}
+END_TEST
+
+/* In the store, OLD_GROUP is the group g, and OLD_MEMBER is ann as its member. FILE_GROUP_G puts g
+ * into the file. */
 #define OLD_GROUP(status, policies) "{'group':'g','status':'" status "','policies':[" policies "]}"
 #define OLD_MEMBER                  KEY("ann", "'policies':[],'groups':['g']")
-#define G_HAS(status, member, policies)                                                            \
-    .groups = GROUP("g", status, member), .of_groups = HAS("g", policies)
+#define FILE_GROUP_G(status, member, policies)                                                     \
+    .groups = GROUP("g", status, member), .group_policies = POLICIES_OF("g", policies)
 
 START_TEST(a_user_is_created_together_with_its_memberships)
 {
     static const struct row rows[] = {
-        {"two groups", "add g +p +q; add h disabled; add ann +q in g in h", P_AND_Q,
-         .old_groups = "", .groups = GROUP("g", "enabled", "ann") "," GROUP("h", "disabled", "ann"),
-         .of_groups = HAS("g", "p,q,p"), .attached = HAS("ann", "q"), .says = "Groups: 2 added"},
-        {"no member", "add g +p; add ann", P_AND_Q, G_HAS("enabled", "anna", "p"),
+        {.name = "two groups",
+         .requests = "add g +p +q; add h disabled; add ann +q in g in h",
+         ANN_P_AND_Q,
+         .old_groups = "",
+         .groups = GROUP("g", "enabled", "ann") "," GROUP("h", "disabled", "ann"),
+         .group_policies = POLICIES_OF("g", "p,q,p"),
+         .user_policies = POLICIES_OF("ann", "q"),
+         .says = "Groups: 2 added"},
+        {.name = "no member",
+         .requests = "add g +p; add ann",
+         ANN_P_AND_Q,
+         FILE_GROUP_G("enabled", "anna", "p"),
          .old_groups = ""},
-        {"a dry run", "", P_AND_Q, G_HAS("enabled", "ann", "p"), .old_groups = "",
-         .is_dry_run = true, .says = "Groups: 1 to add"},
-        {"after an interruption", "add ann in g", P_AND_Q, G_HAS("enabled", "ann", "p,q"),
+        {.name = "a dry run",
+         .requests = "",
+         ANN_P_AND_Q,
+         FILE_GROUP_G("enabled", "ann", "p"),
+         .old_groups = "",
+         .is_dry_run = true,
+         .says = "Groups: 1 to add"},
+        {.name = "after an interruption",
+         .requests = "add ann in g",
+         ANN_P_AND_Q,
+         FILE_GROUP_G("enabled", "ann", "p,q"),
          .old_groups = OLD_GROUP("enabled", "'q','p'")},
-        {"the group lacks a policy", "add ann", P_AND_Q, G_HAS("enabled", "ann", "p,gone"),
-         .attached = HAS("ann", "q"), .old_groups = "", .error = "gets no rights"},
-        {"the user lacks a policy", "add g +p; add ann", P_AND_Q, G_HAS("enabled", "ann", "p"),
-         .attached = HAS("ann", "gone"), .old_groups = "", .error = "gets no rights"},
-
-        /* If a group cannot be created, its members get its policies instead, unless it is
-         * disabled. */
-        {"an invalid name", "add g; add ann +p in g", P_AND_Q, .old_groups = "",
-         .groups = GROUP("a b", "enabled", "ann") "," GROUP("g", "enabled", "ann"),
-         .of_groups = HAS("a b", "p"), .says = "each member gets its policies"},
-        {"a refused group", "add ann +p", P_AND_Q, .old_groups = "",
-         .groups = GROUP("taken", "enabled", "ann"), .of_groups = HAS("taken", "p"),
-         .says = "the master's reason"},
-        {"a refused group that is disabled", "add g +p; add ann", P_AND_Q, .old_groups = "",
-         .groups = GROUP("taken", "disabled", "ann") "," GROUP("g", "enabled", "ann"),
-         .of_groups = HAS("g", "p"), .error = "'taken' is disabled"},
-        {"an outage", "", P_AND_Q, .old_groups = "", .groups = GROUP("down", "enabled", "ann"),
-         .error = "stopped"},
-
-        /* A user does not join a group that is different in larder. */
-        {"more policies in larder", "", P_AND_Q, G_HAS("enabled", "ann", "p"),
-         .old_groups = OLD_GROUP("enabled", "'p','q'"), .error = "its group 'g' is different"},
-        {"fewer policies in larder", "", P_AND_Q, G_HAS("enabled", "ann", "p,q"),
-         .old_groups = OLD_GROUP("enabled", "'p'"), .error = "its policies are p,q"},
-        {"a new policy that is missing", "", P_AND_Q, G_HAS("enabled", "ann", "gone"),
-         .old_groups = OLD_GROUP("enabled", ""), .error = "its group 'g' is different"},
-        {"disabled on MinIO", "", P_AND_Q, G_HAS("disabled", "ann", "p"),
-         .old_groups = OLD_GROUP("enabled", "'p'"), .error = "group is disabled"},
-        {"a group's built-in", "", "'readonly':" READING,
-         .old_groups = OLD_GROUP("enabled", "'readonly'"),
-         .old_policies = POLICY("readonly", "'builtin':true"), .error = "group 'g' uses it"},
+        {.name = "the group lacks a policy",
+         .requests = "add ann",
+         ANN_P_AND_Q,
+         FILE_GROUP_G("enabled", "ann", "p,gone"),
+         .user_policies = POLICIES_OF("ann", "q"),
+         .old_groups = "",
+         .error = "gets no rights"},
+        {.name = "the user lacks a policy",
+         .requests = "add g +p; add ann",
+         ANN_P_AND_Q,
+         FILE_GROUP_G("enabled", "ann", "p"),
+         .user_policies = POLICIES_OF("ann", "gone"),
+         .old_groups = "",
+         .error = "gets no rights"},
     };
 
     FOR_EACH (row, rows)
-        expect(row);
+        import_and_check(row);
+}
+END_TEST
+
+START_TEST(members_get_the_policies_of_an_enabled_group_that_cannot_be_created)
+{
+    static const struct row rows[] = {
+        {.name = "an invalid name",
+         .requests = "add g; add ann +p in g",
+         ANN_P_AND_Q,
+         .old_groups = "",
+         .groups = GROUP("a b", "enabled", "ann") "," GROUP("g", "enabled", "ann"),
+         .group_policies = POLICIES_OF("a b", "p"),
+         .says = "each member gets its policies"},
+        {.name = "a refused group",
+         .requests = "add ann +p",
+         ANN_P_AND_Q,
+         .old_groups = "",
+         .groups = GROUP("taken", "enabled", "ann"),
+         .group_policies = POLICIES_OF("taken", "p"),
+         .says = "the master's reason"},
+        {.name = "a refused group that is disabled",
+         .requests = "add g +p; add ann",
+         ANN_P_AND_Q,
+         .old_groups = "",
+         .groups = GROUP("taken", "disabled", "ann") "," GROUP("g", "enabled", "ann"),
+         .group_policies = POLICIES_OF("g", "p"),
+         .error = "'taken' is disabled"},
+        {.name = "an outage",
+         .requests = "",
+         ANN_P_AND_Q,
+         .old_groups = "",
+         .groups = GROUP("down", "enabled", "ann"),
+         .error = "stopped"},
+    };
+
+    FOR_EACH (row, rows)
+        import_and_check(row);
+}
+END_TEST
+
+START_TEST(a_user_does_not_join_a_group_that_is_different_in_larder)
+{
+    static const struct row rows[] = {
+        {.name = "more policies in larder",
+         .requests = "",
+         ANN_P_AND_Q,
+         FILE_GROUP_G("enabled", "ann", "p"),
+         .old_groups = OLD_GROUP("enabled", "'p','q'"),
+         .error = "its group 'g' is different"},
+        {.name = "fewer policies in larder",
+         .requests = "",
+         ANN_P_AND_Q,
+         FILE_GROUP_G("enabled", "ann", "p,q"),
+         .old_groups = OLD_GROUP("enabled", "'p'"),
+         .error = "its policies are p,q"},
+        {.name = "a new policy that is missing",
+         .requests = "",
+         ANN_P_AND_Q,
+         FILE_GROUP_G("enabled", "ann", "gone"),
+         .old_groups = OLD_GROUP("enabled", ""),
+         .error = "its group 'g' is different"},
+        {.name = "disabled on MinIO",
+         .requests = "",
+         ANN_P_AND_Q,
+         FILE_GROUP_G("disabled", "ann", "p"),
+         .old_groups = OLD_GROUP("enabled", "'p'"),
+         .error = "group is disabled"},
+        {.name = "a group's built-in",
+         .requests = "",
+         .policies = "'readonly':" READING,
+         .old_groups = OLD_GROUP("enabled", "'readonly'"),
+         .old_policies = POLICY("readonly", "'builtin':true"),
+         .error = "group 'g' uses it"},
+    };
+
+    FOR_EACH (row, rows)
+        import_and_check(row);
 }
 END_TEST
 
 /* The group g has the policy p and the same status on both sides. On MinIO, it has this member. */
-#define SAME_G(status, member)                                                                     \
-    P_AND_Q, G_HAS(status, member, "p"), .old_groups = OLD_GROUP(status, "'p'")
+#define G_ON_BOTH_SIDES(status, member)                                                            \
+    ANN_P_AND_Q, FILE_GROUP_G(status, member, "p"), .old_groups = OLD_GROUP(status, "'p'")
 
 START_TEST(a_repeated_import_gives_no_member_more)
 {
     static const struct row rows[] = {
-        {"no change", "add ann in g", SAME_G("enabled", "ann"), .old_keys = OLD_MEMBER},
-        {"removed on MinIO", "add ann in g; update g without ann", SAME_G("enabled", "bob"),
-         .old_keys = OLD_MEMBER, .says = "leaves the group"},
-        {"a dry run", "", SAME_G("enabled", "bob"), .old_keys = OLD_MEMBER, .is_dry_run = true,
+        {.name = "no change",
+         .requests = "add ann in g",
+         G_ON_BOTH_SIDES("enabled", "ann"),
+         .old_keys = OLD_MEMBER},
+        {.name = "removed on MinIO",
+         .requests = "add ann in g; update g without ann",
+         G_ON_BOTH_SIDES("enabled", "bob"),
+         .old_keys = OLD_MEMBER,
          .says = "leaves the group"},
-        {"a member with other rights", "", SAME_G("enabled", "bob"),
-         .old_keys = KEY("ann", "'policies':['own'],'groups':['g']"), .error = "left as it is"},
-        {"removed in larder", "", SAME_G("enabled", "ann"), .old_keys = OLD_ANN,
+        {.name = "a dry run",
+         .requests = "",
+         G_ON_BOTH_SIDES("enabled", "bob"),
+         .old_keys = OLD_MEMBER,
+         .is_dry_run = true,
+         .says = "leaves the group"},
+        {.name = "a member with other rights",
+         .requests = "",
+         G_ON_BOTH_SIDES("enabled", "bob"),
+         .old_keys = KEY("ann", "'policies':['own'],'groups':['g']"),
+         .error = "left as it is"},
+        {.name = "removed in larder",
+         .requests = "",
+         G_ON_BOTH_SIDES("enabled", "ann"),
+         .old_keys = OLD_ANN,
          .error = "--group g"},
-        {"a disabled group", "", SAME_G("disabled", "bob"), .old_keys = OLD_MEMBER,
+        {.name = "a disabled group",
+         .requests = "",
+         G_ON_BOTH_SIDES("disabled", "bob"),
+         .old_keys = OLD_MEMBER,
          .error = "--group none"},
-        {"a group with a Deny", "", "'p':{'Effect':'Deny'}", ANN, G_HAS("enabled", "bob", "p"),
+        {.name = "a group with a Deny",
+         .requests = "",
+         .policies = "'p':{'Effect':'Deny'}",
+         .users = ANN,
+         FILE_GROUP_G("enabled", "bob", "p"),
          .old_policies = POLICY("p", "'dialect':'minio','document':'{\\'Effect\\':\\'Deny\\'}'"),
-         .old_groups = OLD_GROUP("enabled", "'p'"), .old_keys = OLD_MEMBER,
+         .old_groups = OLD_GROUP("enabled", "'p'"),
+         .old_keys = OLD_MEMBER,
          .error = "--group none"},
-        {"larder's own group", "", P_AND_Q, .old_groups = OLD_GROUP("enabled", "'p'"),
-         .old_keys = OLD_MEMBER, .error = "--group none", .says = "'g' is only in larder"},
-
-        /* A user who has copies of a group's policies joins the group only if no right changes. */
-        {"copies", "add ann +p +q; update ann +q in g", SAME_G("enabled", "ann"),
-         .attached = HAS("ann", "q"), .old_keys = KEY("ann", "'policies':['p','q']")},
-        {"copies in a dry run", "", SAME_G("enabled", "ann"), .is_dry_run = true,
-         .old_keys = KEY("ann", "'policies':['p']"), .says = "joins its groups"},
-        {"a former member's copies", "", SAME_G("enabled", "bob"),
-         .old_keys = KEY("ann", "'policies':['p']"), .error = "policies on MinIO are none"},
-        {"copies of a disabled user", "", SAME_G("enabled", "ann"),
-         .old_keys = KEY("ann", "'policies':['p'],'status':'disabled'"), .error = "is disabled"},
+        {.name = "larder's own group",
+         .requests = "",
+         ANN_P_AND_Q,
+         .old_groups = OLD_GROUP("enabled", "'p'"),
+         .old_keys = OLD_MEMBER,
+         .error = "--group none",
+         .says = "'g' is only in larder"},
     };
 
     FOR_EACH (row, rows)
-        expect(row);
+        import_and_check(row);
+}
+END_TEST
+
+START_TEST(a_user_with_copies_of_a_groups_policies_joins_it_only_if_no_permission_changes)
+{
+    static const struct row rows[] = {
+        {.name = "copies",
+         .requests = "add ann +p +q; update ann +q in g",
+         G_ON_BOTH_SIDES("enabled", "ann"),
+         .user_policies = POLICIES_OF("ann", "q"),
+         .old_keys = KEY("ann", "'policies':['p','q']")},
+        {.name = "copies in a dry run",
+         .requests = "",
+         G_ON_BOTH_SIDES("enabled", "ann"),
+         .is_dry_run = true,
+         .old_keys = KEY("ann", "'policies':['p']"),
+         .says = "joins its groups"},
+        {.name = "a former member's copies",
+         .requests = "",
+         G_ON_BOTH_SIDES("enabled", "bob"),
+         .old_keys = KEY("ann", "'policies':['p']"),
+         .error = "policies on MinIO are none"},
+        {.name = "copies of a disabled user",
+         .requests = "",
+         G_ON_BOTH_SIDES("enabled", "ann"),
+         .old_keys = KEY("ann", "'policies':['p'],'status':'disabled'"),
+         .error = "is disabled"},
+    };
+
+    FOR_EACH (row, rows)
+        import_and_check(row);
 }
 END_TEST
 
 /* A user can be in at most 32 groups. */
 START_TEST(a_user_in_too_many_groups_gets_their_policies)
 {
-    SCOPED_BUF groups = BUF_INIT, expected = BUF_INIT;
-    for (int i = 1; i <= 33; i++) {
-        buf_addf(&groups, "," GROUP("g%d", "enabled", "ann"), i);
-        buf_addf(&expected, "add g%d%s", i, i < 33 ? "; " : " +p; add ann +p");
-    }
-    expect(&(struct row){"33 groups", expected.data, P_AND_Q, .groups = groups.data + 1,
-                         .of_groups = HAS("g33", "p"), .old_groups = "", .says = "joins none"});
+    enum { GROUPS = 33 };
+    SCOPED_BUF groups = BUF_INIT;
+    for (int i = 1; i <= GROUPS; i++)
+        buf_addf(&groups, "%s" GROUP("g%d", "enabled", "ann"), i > 1 ? "," : "", i);
+
+    /* All groups are created. Only the last has a policy, which ann gets directly. */
+    SCOPED_BUF expected = BUF_INIT;
+    for (int i = 1; i < GROUPS; i++)
+        buf_addf(&expected, "add g%d; ", i);
+    buf_adds(&expected, "add g33 +p; add ann +p");
+
+    import_and_check(&(struct row){.name = "33 groups",
+                                   ANN_P_AND_Q,
+                                   .groups = groups.data,
+                                   .group_policies = POLICIES_OF("g33", "p"),
+                                   .old_groups = "",
+                                   .requests = expected.data,
+                                   .says = "joins none"});
 }
 END_TEST
 
-#define OF_ANN(policy) .users = ANN, .jobs = JOB("ann", policy)
-#define ADDED          "add ann; add job of ann"
+/* The file has the user ann, and her service account "job" with this policy. Further members of the
+ * account may follow the policy. */
+#define JOB_OF_ANN(policy) .users = ANN, .service_accounts = SERVICE_ACCOUNT("ann", policy)
+#define ADDS_ANN_AND_JOB   "add ann; add job of ann"
 
-START_TEST(a_service_account_keeps_its_parent_policy_and_expiry)
+START_TEST(a_service_account_keeps_its_parent_and_its_policy)
 {
     static const struct row rows[] = {
-        {"no policy", ADDED, OF_ANN("null,'expiration':'0001-01-01T00:00:00Z'")},
-        {"a blank policy", ADDED, OF_ANN("{'Version':'','Statement':null},'expiration':null")},
-        {"an empty policy", ADDED " ()", OF_ANN("{'Statement':[]}")},
-        {"a policy", ADDED " (aws:username)", OF_ANN("{'Sid':'aws:username'}")},
-        {"a refused policy", ADDED " (nothing)", OF_ANN(ODD), .error = "gets no rights"},
-        {"an unknown policy", "add ann", .users = ANN,
-         .jobs = "'job':{" SECRET ",'parent':'ann','groups':null}", .error = "does not say"},
-        {"a warning", ADDED " ()", OF_ANN(UPLOADING), .says = "'job': uploads that set a lock"},
-
-        /* The expiry is converted to UTC, and an account with an unclear expiry is not imported. */
-        {"an expiry", ADDED " until 2030-01-31T11:00:00Z",
-         OF_ANN("null,'expiration':'2030-01-31T12:00:00+01:00','claims':{'exp':1}")},
-        {"no expiry", ADDED, OF_ANN("null,'expiration':'1970-01-01T00:00:00Z','claims':{'exp':0}")},
-        {"only a claim", "add ann", OF_ANN("null,'claims':{'exp':1}"), .error = "expiry"},
-        {"a claim as text", "add ann", OF_ANN("null,'claims':{'exp':'1'}"), .error = "expiry"},
-        {"a malformed expiry", "add ann", OF_ANN("null,'expiration':'soon'"), .error = "expiry"},
-
-        /* An account of an external identity is not imported. */
-        {"ldapUser", "add ann", OF_ANN("null,'claims':{'ldapUser':''}"), .error = "LDAP"},
-        {"ldapUsername", "add ann", OF_ANN("null,'claims':{'ldapUsername':''}"), .error = "LDAP"},
-        {"sub", "add ann", OF_ANN("null,'claims':{'sub':''}"), .error = "LDAP"},
-        {"iss", "add ann", OF_ANN("null,'claims':{'iss':''}"), .error = "LDAP"},
-        {"roleArn", "add ann", OF_ANN("null,'claims':{'roleArn':''}"), .error = "LDAP"},
-        {"groups", "", .jobs = "'job':{'parent':'ann','groups':['g']}", .error = "LDAP"},
-
-        /* An account that exists already must have the same rights. */
-        {"the same account", ADDED " (read)", OF_ANN(READING),
-         .old_keys = KEY("job", "'parent':'ann'," FROM_MINIO)},
-        {"another parent", "add ann", OF_ANN("null"), .old_keys = KEY("job", "'parent':'bob'"),
-         .error = "different rights"},
-        {"a new policy", "add ann", OF_ANN(READING), .old_keys = KEY("job", "'parent':'ann'"),
-         .error = "different rights"},
-        {"a removed policy", "add ann", OF_ANN("null"),
-         .old_keys = KEY("job", "'parent':'ann'," FROM_MINIO), .error = "different rights"},
-        {"another expiry", "add ann", OF_ANN("null"),
-         .old_keys = KEY("job", "'parent':'ann','expires':'2030-01-31T11:00:00Z'"),
-         .error = "different rights"},
-
-        /* The parent must be an imported user. */
-        {"a deleted parent", "", .jobs = JOB("gone", "null"), .old_keys = MANAGER("gone"),
-         .error = "is not in the file"},
-        {"a parent that is a service account", "",
-         .jobs = JOB("minio", "null") ",'minio':{'parent':'x','groups':null}",
-         .old_keys = MANAGER("a"), .error = "was not imported"},
-
-        /* An account of MinIO's root user gets a manager as its parent, if the choice is clear. */
-        {"root's name", "add job of minio", .jobs = JOB("minio", "null"),
-         .old_keys = MANAGER("importer") MANAGER("minio")},
-        {"the importer", "add job of importer (read)", .jobs = JOB("minio", READING),
-         .old_keys = MANAGER("a") MANAGER("importer")},
-        {"the only manager", "add job of a", .jobs = JOB("minio", "null"),
-         .old_keys = KEY("minio", "'permissions':['admin']") MANAGER("a")},
-        {"two managers", "", .jobs = JOB("minio", "null"), .old_keys = MANAGER("a") MANAGER("b"),
-         .error = "root user"},
-        {"a renamed parent", "add job of a (nothing)", .jobs = JOB("minio", "{'Sid':'aws:userid'}"),
-         .old_keys = MANAGER("a"), .error = "parent's name"},
+        {.name = "no policy",
+         .requests = ADDS_ANN_AND_JOB,
+         JOB_OF_ANN("null,'expiration':'0001-01-01T00:00:00Z'")},
+        {.name = "a blank policy",
+         .requests = ADDS_ANN_AND_JOB,
+         JOB_OF_ANN("{'Version':'','Statement':null},'expiration':null")},
+        {.name = "an empty policy",
+         .requests = ADDS_ANN_AND_JOB " ()",
+         JOB_OF_ANN("{'Statement':[]}")},
+        {.name = "a policy",
+         .requests = ADDS_ANN_AND_JOB " (aws:username)",
+         JOB_OF_ANN("{'Sid':'aws:username'}")},
+        {.name = "a refused policy",
+         .requests = ADDS_ANN_AND_JOB " (nothing)",
+         JOB_OF_ANN(UNENFORCEABLE),
+         .error = "gets no rights"},
+        {.name = "an unknown policy",
+         .requests = "add ann",
+         .users = ANN,
+         .service_accounts = "'job':{" SECRET ",'parent':'ann','groups':null}",
+         .error = "does not say"},
+        {.name = "a warning",
+         .requests = ADDS_ANN_AND_JOB " ()",
+         JOB_OF_ANN(UPLOADING),
+         .says = "'job': uploads that set a lock"},
     };
 
     FOR_EACH (row, rows)
-        expect(row);
+        import_and_check(row);
 }
 END_TEST
+
+START_TEST(an_expiry_is_converted_to_utc_and_an_unclear_expiry_is_refused)
+{
+    static const struct row rows[] = {
+        {.name = "an expiry",
+         .requests = ADDS_ANN_AND_JOB " until 2030-01-31T11:00:00Z",
+         JOB_OF_ANN("null,'expiration':'2030-01-31T12:00:00+01:00','claims':{'exp':1}")},
+        {.name = "no expiry",
+         .requests = ADDS_ANN_AND_JOB,
+         JOB_OF_ANN("null,'expiration':'1970-01-01T00:00:00Z','claims':{'exp':0}")},
+        {.name = "only a claim",
+         .requests = "add ann",
+         JOB_OF_ANN("null,'claims':{'exp':1}"),
+         .error = "expiry"},
+        {.name = "a claim as text",
+         .requests = "add ann",
+         JOB_OF_ANN("null,'claims':{'exp':'1'}"),
+         .error = "expiry"},
+        {.name = "a malformed expiry",
+         .requests = "add ann",
+         JOB_OF_ANN("null,'expiration':'soon'"),
+         .error = "expiry"},
+    };
+
+    FOR_EACH (row, rows)
+        import_and_check(row);
+}
+END_TEST
+
+START_TEST(a_service_account_of_an_external_identity_is_not_imported)
+{
+    static const struct row rows[] = {
+        {.name = "ldapUser",
+         .requests = "add ann",
+         JOB_OF_ANN("null,'claims':{'ldapUser':''}"),
+         .error = "LDAP"},
+        {.name = "ldapUsername",
+         .requests = "add ann",
+         JOB_OF_ANN("null,'claims':{'ldapUsername':''}"),
+         .error = "LDAP"},
+        {.name = "sub",
+         .requests = "add ann",
+         JOB_OF_ANN("null,'claims':{'sub':''}"),
+         .error = "LDAP"},
+        {.name = "iss",
+         .requests = "add ann",
+         JOB_OF_ANN("null,'claims':{'iss':''}"),
+         .error = "LDAP"},
+        {.name = "roleArn",
+         .requests = "add ann",
+         JOB_OF_ANN("null,'claims':{'roleArn':''}"),
+         .error = "LDAP"},
+        {.name = "groups",
+         .requests = "",
+         .service_accounts = "'job':{'parent':'ann','groups':['g']}",
+         .error = "LDAP"},
+    };
+
+    FOR_EACH (row, rows)
+        import_and_check(row);
+}
+END_TEST
+
+START_TEST(an_existing_service_account_must_have_the_same_permissions)
+{
+    static const struct row rows[] = {
+        {.name = "the same account",
+         .requests = ADDS_ANN_AND_JOB " (read)",
+         JOB_OF_ANN(READING),
+         .old_keys = KEY("job", "'parent':'ann'," FROM_MINIO)},
+        {.name = "another parent",
+         .requests = "add ann",
+         JOB_OF_ANN("null"),
+         .old_keys = KEY("job", "'parent':'bob'"),
+         .error = "different rights"},
+        {.name = "a new policy",
+         .requests = "add ann",
+         JOB_OF_ANN(READING),
+         .old_keys = KEY("job", "'parent':'ann'"),
+         .error = "different rights"},
+        {.name = "a removed policy",
+         .requests = "add ann",
+         JOB_OF_ANN("null"),
+         .old_keys = KEY("job", "'parent':'ann'," FROM_MINIO),
+         .error = "different rights"},
+        {.name = "another expiry",
+         .requests = "add ann",
+         JOB_OF_ANN("null"),
+         .old_keys = KEY("job", "'parent':'ann','expires':'2030-01-31T11:00:00Z'"),
+         .error = "different rights"},
+    };
+
+    FOR_EACH (row, rows)
+        import_and_check(row);
+}
+END_TEST
+
+START_TEST(the_parent_of_a_service_account_must_be_an_imported_user)
+{
+    static const struct row rows[] = {
+        {.name = "a deleted parent",
+         .requests = "",
+         .service_accounts = SERVICE_ACCOUNT("gone", "null"),
+         .old_keys = MANAGER("gone"),
+         .error = "is not in the file"},
+        {.name = "a parent that is a service account",
+         .requests = "",
+         .service_accounts =
+             SERVICE_ACCOUNT("minio", "null") ",'minio':{'parent':'x','groups':null}",
+         .old_keys = MANAGER("a"),
+         .error = "was not imported"},
+    };
+
+    FOR_EACH (row, rows)
+        import_and_check(row);
+}
+END_TEST
+
+START_TEST(a_service_account_of_root_gets_a_manager_as_its_parent_if_the_choice_is_clear)
+{
+    static const struct row rows[] = {
+        {.name = "root's name",
+         .requests = "add job of minio",
+         .service_accounts = SERVICE_ACCOUNT("minio", "null"),
+         .old_keys = MANAGER("importer") MANAGER("minio")},
+        {.name = "the importer",
+         .requests = "add job of importer (read)",
+         .service_accounts = SERVICE_ACCOUNT("minio", READING),
+         .old_keys = MANAGER("a") MANAGER("importer")},
+        {.name = "the only manager",
+         .requests = "add job of a",
+         .service_accounts = SERVICE_ACCOUNT("minio", "null"),
+         .old_keys = KEY("minio", "'permissions':['admin']") MANAGER("a")},
+        {.name = "two managers",
+         .requests = "",
+         .service_accounts = SERVICE_ACCOUNT("minio", "null"),
+         .old_keys = MANAGER("a") MANAGER("b"),
+         .error = "root user"},
+        {.name = "a renamed parent",
+         .requests = "add job of a (nothing)",
+         .service_accounts = SERVICE_ACCOUNT("minio", "{'Sid':'aws:userid'}"),
+         .old_keys = MANAGER("a"),
+         .error = "parent's name"},
+    };
+
+    FOR_EACH (row, rows)
+        import_and_check(row);
+}
+END_TEST
+
+/* Makes a dry run in which ann has this many policies. `error` is NULL if it must succeed. */
+static void import_user_with_policies(int count, const char *error)
+{
+    SCOPED_BUF policies = BUF_INIT;
+    SCOPED_BUF names = BUF_INIT;
+    for (int i = 1; i <= count; i++) {
+        buf_addf(&policies, "%s'p%d':" READING, i > 1 ? "," : "", i);
+        buf_addf(&names, "p%d,", i);
+    }
+    SCOPED_BUF user_policies = BUF_INIT;
+    buf_addf(&user_policies, POLICIES_OF("ann", "%s"), names.data);
+
+    import_and_check(&(struct row){.name = "many policies",
+                                   .policies = policies.data,
+                                   .users = ANN,
+                                   .user_policies = user_policies.data,
+                                   .is_dry_run = true,
+                                   .requests = "",
+                                   .error = error});
+}
 
 START_TEST(a_user_has_at_most_32_policies)
 {
-    SCOPED_BUF policies = BUF_INIT, names = BUF_INIT;
-    for (int count = 1; count <= 33; count++) {
-        SCOPED_BUF attached = BUF_INIT;
-        buf_addf(&policies, ",'p%d':" READING, count);
-        buf_addf(&names, "p%d,", count);
-        buf_addf(&attached, HAS("ann", "%s"), names.data);
-        if (count >= 32)
-            expect(&(struct row){"many policies", "", policies.data + 1, ANN,
-                                 .attached = attached.data, .is_dry_run = true,
-                                 .error = count > 32 ? "more than 32" : NULL});
-    }
+    import_user_with_policies(32, NULL);
+    import_user_with_policies(33, "more than 32");
 }
 END_TEST
 
-START_TEST(the_size_counts_new_and_stored_entries)
+/* The limit is 380 KiB, and the stored policies take 370 KiB. Each of the 15 new users takes about
+ * 0.4 KiB, or 0.9 KiB if its secret key consists of spaces. */
+START_TEST(the_size_limit_counts_new_and_stored_entries)
 {
-    /* The stored policies take 370 KiB, and a new user about 0.4, or 0.9 if it has spaces. */
+    enum { STORED_POLICIES = 20, STORED_POLICY_BYTES = 18820, NEW_USERS = 15 };
     static const struct {
         const char *name;
-        int policy_bytes;
-        char filler;
-        bool fits;
-    } rows[] = {{"users", 0, 'x', true}, {"spaces", 0, ' ', false}, {"a policy", 6000, 'x', false}};
+        int new_policy_bytes;
+        char secret_filler;
+        const char *error;
+    } rows[] = {
+        {.name = "the users fit", .secret_filler = 'x'},
+        {.name = "spaces take more bytes", .secret_filler = ' ', .error = "the limit is 380 KiB"},
+        {.name = "a new policy is too much",
+         .new_policy_bytes = 6000,
+         .secret_filler = 'x',
+         .error = "the limit is 380 KiB"},
+    };
 
+    /* "%0*d" writes a run of zeros with the given length. */
     SCOPED_BUF stored = BUF_INIT;
-    for (int i = 0; i < 20; i++)
-        buf_addf(&stored, POLICY("p%d", "'document':'%018820d'"), i, 0);
+    for (int i = 0; i < STORED_POLICIES; i++)
+        buf_addf(&stored, POLICY("p%d", "'document':'%0*d'"), i, STORED_POLICY_BYTES, 0);
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF users = BUF_INIT, policy = BUF_INIT;
         char secret[255] = "";
-        memset(secret, row->filler, sizeof secret - 1);
-        for (int i = 0; i < 15; i++)
-            buf_addf(&users, ",'u%d':{'status':'on','secretKey':'a%sz'}", i, secret);
-        buf_addf(&policy, "'new':{'Sid':'%0*d'}", row->policy_bytes, 0);
-        expect(&(struct row){row->name, "", policy.data, users.data + 1,
-                             .old_policies = stored.data, .is_dry_run = true,
-                             .error = row->fits ? NULL : "the limit is 380 KiB"});
+        memset(secret, row->secret_filler, sizeof secret - 1);
+        SCOPED_BUF users = BUF_INIT;
+        for (int i = 0; i < NEW_USERS; i++)
+            buf_addf(&users, "%s'u%d':{'status':'on','secretKey':'a%sz'}", i > 0 ? "," : "", i,
+                     secret);
+        SCOPED_BUF policy = BUF_INIT;
+        buf_addf(&policy, "'new':{'Sid':'%0*d'}", row->new_policy_bytes, 0);
+
+        import_and_check(&(struct row){.name = row->name,
+                                       .policies = policy.data,
+                                       .users = users.data,
+                                       .old_policies = stored.data,
+                                       .is_dry_run = true,
+                                       .requests = "",
+                                       .error = row->error});
     }
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_policys_name_keeps_its_meaning_or_denies_everything,
-                                  a_user_gets_all_of_its_policies_or_none,
-                                  a_service_account_keeps_its_parent_policy_and_expiry,
-                                  a_user_has_at_most_32_policies,
-                                  a_user_is_created_together_with_its_memberships,
-                                  a_repeated_import_gives_no_member_more,
-                                  a_user_in_too_many_groups_gets_their_policies,
-                                  the_size_counts_new_and_stored_entries,
-                                  NULL};
-    Suite *suite = suite_create("import_users");
+    const TTest *const tests[] = {
+        a_policy_is_added_unless_its_name_has_another_meaning_in_larder,
+        an_unenforceable_policy_becomes_a_placeholder_that_denies_everything,
+        a_built_in_policy_is_replaced_only_if_nothing_uses_it,
+        the_import_stops_if_the_master_does_not_settle_a_policy,
+        conditions_on_addresses_need_trust_source_ip,
+        a_user_gets_all_of_its_policies_or_none,
+        a_disabled_user_stays_disabled_and_an_invalid_user_is_reported,
+        an_existing_access_key_is_compared_and_gains_nothing,
+        users_of_an_external_directory_are_not_imported,
+        a_policy_that_allows_uploads_gets_a_warning_about_locks,
+        a_malformed_file_is_refused,
+        a_user_is_created_together_with_its_memberships,
+        members_get_the_policies_of_an_enabled_group_that_cannot_be_created,
+        a_user_does_not_join_a_group_that_is_different_in_larder,
+        a_repeated_import_gives_no_member_more,
+        a_user_with_copies_of_a_groups_policies_joins_it_only_if_no_permission_changes,
+        a_user_in_too_many_groups_gets_their_policies,
+        a_service_account_keeps_its_parent_and_its_policy,
+        an_expiry_is_converted_to_utc_and_an_unclear_expiry_is_refused,
+        a_service_account_of_an_external_identity_is_not_imported,
+        an_existing_service_account_must_have_the_same_permissions,
+        the_parent_of_a_service_account_must_be_an_imported_user,
+        a_service_account_of_root_gets_a_manager_as_its_parent_if_the_choice_is_clear,
+        a_user_has_at_most_32_policies,
+        the_size_limit_counts_new_and_stored_entries,
+        NULL};
+    Suite *suite = suite_create("tool_import_users");
     suite_case(suite, "import_users", tests);
     return suite_run(suite);
 }

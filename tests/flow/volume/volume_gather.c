@@ -1,6 +1,5 @@
 /*
- * A volume gathers from its own disks while each allocation allocation_fails in turn, or a disk is
- * slow.
+ * A volume gathers from its own disks while each allocation fails in turn, or a disk is slow.
  *
  * To gather is to assemble an erasure-coded object from its fragments. The query of the GET has the
  * plan: "gather=DATA-PARITY-SIZE", the object's MD5, and "from=NUMBER-MD5-LOCATION" for each
@@ -29,7 +28,7 @@ bool __wrap_peers_include(struct peers *peers UNUSED, const char *location UNUSE
 /* --- Allocations --- */
 
 static _Thread_local bool is_client; /* The test's own allocations never fail. */
-static atomic_long countdown;        /* The allocation that takes this to 0 allocation_fails. */
+static atomic_long countdown;        /* The allocation that takes this to 0 fails. */
 
 static bool allocation_fails(void)
 {

@@ -1,11 +1,11 @@
 /*
- * Credentials, signatures and bodies, from the file to the sink. The test plays the connection.
+ * Tests the credentials file, the signatures of requests, and the verification of their bodies.
  *
  * A line of the credentials file is "ACCESS-KEY SECRET-KEY PERMISSIONS [PREFIX...]". `heads` has
  * requests that botocore and curl signed at SIGNED_AT with the access key "K" and the secret key
  * "secret". V4 and V2 are the signature versions, and the _URL forms are presigned for an hour.
- * Functions that return a status return 0 on success, so `!check(...)` means that a request is
- * accepted.
+ *
+ * Each test starts with the account "K secret admin", and with the clock at SIGNED_AT.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -20,22 +20,22 @@
 #include "common/base/thread.h"
 #include "common/format/objects/key.h"
 #include "tests/unit/common/access/access_vectors.h"
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 
-#define PUT         "PUT /b/k HTTP/1.1\r\nHost: h\r\n"
-#define FRAMED      PUT "x-amz-content-sha256: STREAMING-UNSIGNED-PAYLOAD-TRAILER\r\n"
-#define COUNT(rows) (sizeof(rows) / sizeof(rows)[0])
+#define PUT           "PUT /b/k HTTP/1.1\r\nHost: h\r\n"
+#define CHUNKED_PUT   PUT "x-amz-content-sha256: STREAMING-UNSIGNED-PAYLOAD-TRAILER\r\n"
+#define ck_ok(status) ck_assert_int_eq((status), ST_OK)
 
-static int file;
+static int file; /* The credentials file, which exists only in memory. */
 static struct credentials *credentials;
-static struct signature_context context;
-static struct signer signer;
-static struct http_head head;
-static struct buf why, got;
+static struct signature_context context; /* The clock and the settings for a check. */
+static struct signer signer;             /* Who has signed the last checked request. */
+static struct http_head head;            /* The last checked request. */
+static struct buf why;                   /* Why the last credentials file was refused. */
 static unsigned seed;
 
 /* Returns a random number below `n`. */
-static size_t below(size_t n)
+static size_t random_below(size_t n)
 {
     return (size_t)rand_r(&seed) % n;
 }
@@ -45,18 +45,23 @@ static enum status load_bytes(const char *bytes, size_t len)
 {
     char path[40];
     snprintf(path, sizeof path, "/proc/self/fd/%d", file);
-    ck_assert(ftruncate(file, 0) == 0 && pwrite(file, bytes, len, 0) == (ssize_t)len);
+    ck_assert(ftruncate(file, 0) == 0);
+    ck_assert(pwrite(file, bytes, len, 0) == (ssize_t)len);
+
     buf_clear(&why);
     if (!credentials)
         return credentials_open(&credentials, path, &why);
-    struct buf lines = BUF_INIT;
-    enum status st = credentials_read(path, true, false, &lines, &why);
-    ck_assert(st || credentials_replace(credentials, &lines, NULL));
-    buf_free(&lines);
+
+    const bool is_reload = true;
+    const bool is_optional = false;
+    SCOPED_BUF lines = BUF_INIT;
+    enum status st = credentials_read(path, is_reload, is_optional, &lines, &why);
+    if (st == ST_OK)
+        ck_assert(credentials_replace(credentials, &lines, NULL));
     return st;
 }
 
-static enum status load(const char *text)
+static enum status load_credentials(const char *text)
 {
     return load_bytes(text, strlen(text));
 }
@@ -66,7 +71,7 @@ static void setup(void)
     seed = 1;
     file = memfd_create("credentials", 0);
     context = (struct signature_context){.now_ms = SIGNED_AT * 1000};
-    ck_assert_int_eq(load("K secret admin"), ST_OK);
+    ck_assert_int_eq(load_credentials("K secret admin"), ST_OK);
 }
 
 static void teardown(void)
@@ -77,7 +82,7 @@ static void teardown(void)
 }
 
 /* Checks the signature of a request's head, and leaves the result in `head` and `signer`. */
-static enum status check(const char *text)
+static enum status authenticate(const char *text)
 {
     static char bytes[HTTP_HEAD_MAX];
     int len = snprintf(bytes, sizeof bytes, "%s\r\n", text);
@@ -96,81 +101,155 @@ static const char *edit(const char *text, const char *from, const char *to)
     return edited;
 }
 
+static bool may(const struct account *account, enum right right, const char *key)
+{
+    return account_may(account, right, key, strlen(key));
+}
+
+static bool may_see(const struct account *account, const char *key)
+{
+    return account_may_see(account, key, strlen(key));
+}
+
 START_TEST(rights_and_prefixes_outlive_a_reload)
 {
     /* The file has a byte order mark, CRLF, a tab, mixed case, an encoded prefix and comments. */
-    ck_assert(!load("\xef\xbb\xbf# who\r\n\r\nK\tsecret Read, WRITE /a/ b%20c # /d\r\n"));
-    ck_assert(!check(heads[V4]));
+    ck_ok(load_credentials("\xef\xbb\xbf# who\r\n\r\nK\tsecret Read, WRITE /a/ b%20c # /d\r\n"));
+    ck_ok(authenticate(heads[V4]));
 
-    /* Load other credentials, this time in UTF-16. */
+    /* The new file is "L # admin" in UTF-16. */
     static const char utf16[] = "\xff\xfeL\0 \0#\0 \0a\0d\0m\0i\0n";
-    ck_assert(!load_bytes(utf16, sizeof utf16));
+    ck_ok(load_bytes(utf16, sizeof utf16));
 
     /* The request's account keeps its permissions and prefixes. */
-    struct account *a = signer.account;
-    ck_assert(account_may(a, RIGHT_READ, "/a/", 3) && account_may(a, RIGHT_WRITE, "/b cd", 5));
-    ck_assert(!account_may(a, RIGHT_ADMIN, "/a/", 3) && !account_may(a, RIGHT_READ, "/a/", 2));
-    ck_assert(account_may_see(a, "/", 1) && account_may_see(a, "/a/x", 4) &&
-              !account_may_see(a, "/d", 2));
+    const struct account *old = signer.account;
+    ck_assert(may(old, RIGHT_READ, "/a/"));
+    ck_assert(may(old, RIGHT_WRITE, "/b cd"));
+    ck_assert(!may(old, RIGHT_ADMIN, "/a/"));
+    ck_assert(!account_may(old, RIGHT_READ, "/a/", strlen("/a"))); /* Only the length counts. */
+    ck_assert(may_see(old, "/"));
+    ck_assert(may_see(old, "/a/x"));
+    ck_assert(!may_see(old, "/d"));
 
     /* A new lookup finds the new account. */
-    ck_assert(credentials_find(credentials, "L", &a) && account_may(a, RIGHT_WRITE, "/x", 2));
-    account_release(a);
+    struct account *found;
+    ck_assert(credentials_find(credentials, "L", &found));
+    ck_assert(may(found, RIGHT_WRITE, "/x"));
+    account_release(found);
+}
+END_TEST
 
-    /* A store without credentials has no account, and allows everything. */
-    ck_assert(account_may(NULL, RIGHT_ADMIN, "/", 1));
+START_TEST(a_store_without_credentials_allows_everything)
+{
+    const struct account *no_account = NULL;
+    ck_assert(may(no_account, RIGHT_ADMIN, "/"));
 }
 END_TEST
 
 START_TEST(an_invalid_file_leaves_the_old_credentials_in_force)
 {
-    const char *const lines[] = {
-        "L hush",              /* The permissions are missing. */
-        "L read hush",         /* The secret key and the permissions are swapped. */
-        "A hush read",         /* Line 1 has this access key already. */
-        "L hush read write",   /* A space takes the place of the comma. */
-        "L hush read /a/*",    /* A prefix has a wildcard. */
-        "L hush read %00",     /* A prefix has a NUL. */
-        "L hush read,",        /* A permission is empty. */
-        "L - read",            /* Only "anonymous" has no secret key. */
-        "anonymous hush read", /* "anonymous" cannot have a secret key. */
+    static const struct {
+        const char *name;
+        const char *second_line;
+    } rows[] = {
+        {"the permissions are missing", "L hush"},
+        {"the secret key and the permissions are swapped", "L read hush"},
+        {"line 1 has this access key already", "A hush read"},
+        {"a space takes the place of the comma", "L hush read write"},
+        {"a prefix has a wildcard", "L hush read /a/*"},
+        {"a prefix has a NUL", "L hush read %00"},
+        {"a permission is empty", "L hush read,"},
+        {"only anonymous has no secret key", "L - read"},
+        {"anonymous cannot have a secret key", "anonymous hush read"},
     };
 
-    /* The message names the line, but never reveals the secret key "hush". */
-    for (size_t i = 0; i < COUNT(lines); i++) {
-        ck_assert(load(edit("A a read\n@", "@", lines[i])));
-        ck_assert(strstr(buf_text(&why), "line 2: ") && !strstr(buf_text(&why), "hush"));
+    FOR_EACH (row, rows) {
+        SCOPED_BUF text = BUF_INIT;
+        buf_addf(&text, "A a read\n%s", row->second_line);
+
+        ck_row(load_credentials(buf_text(&text)) != ST_OK);
+
+        /* The message names the line, but never reveals the secret key "hush". */
+        ck_row(strstr(buf_text(&why), "line 2: "));
+        ck_row(!strstr(buf_text(&why), "hush"));
+        ck_row(authenticate(heads[V4]) == ST_OK);
     }
-
-    /* An empty file is refused too, and the account from setup() still works. */
-    ck_assert(load("") && !check(heads[V4]));
-
-    /* A directory is refused as a credentials file. */
-    struct credentials *none;
-    ck_assert(credentials_open(&none, "/", &why) && strstr(buf_text(&why), "directory"));
 }
 END_TEST
 
-START_TEST(signatures_of_real_clients_verify_only_unchanged)
+START_TEST(an_empty_file_leaves_the_old_credentials_in_force)
+{
+    ck_assert_int_ne(load_credentials(""), ST_OK);
+    ck_ok(authenticate(heads[V4]));
+}
+END_TEST
+
+START_TEST(a_directory_is_refused_as_a_credentials_file)
+{
+    struct credentials *none;
+    ck_assert_int_ne(credentials_open(&none, "/", &why), ST_OK);
+    ck_assert(strstr(buf_text(&why), "directory"));
+}
+END_TEST
+
+/* --- The requests of real clients --- */
+
+START_TEST(the_signatures_of_real_clients_are_accepted)
+{
+    ck_ok(load_credentials("K secret read"));
+    for (int i = 0; i < HEADS; i++)
+        ck_assert_msg(authenticate(heads[i]) == ST_OK, "%s", heads[i]);
+}
+END_TEST
+
+START_TEST(a_signature_is_refused_for_another_path)
+{
+    ck_ok(load_credentials("K secret read"));
+    for (int i = 0; i < HEADS; i++) {
+        ck_ok(authenticate(heads[i])); /* This leaves an account, which the refusal must clear. */
+        ck_assert_int_ne(authenticate(edit(heads[i], " /", " /x")), ST_OK);
+        ck_assert_ptr_null(signer.account);
+    }
+}
+END_TEST
+
+START_TEST(a_signature_is_refused_after_more_than_an_hour)
+{
+    enum { MORE_THAN_AN_HOUR_MS = 3700000 };
+    ck_ok(load_credentials("K secret read"));
+    for (int i = 0; i < HEADS; i++) {
+        context.now_ms = SIGNED_AT * 1000;
+        ck_ok(authenticate(heads[i]));
+
+        context.now_ms += MORE_THAN_AN_HOUR_MS;
+        bool is_presigned = i == V4_URL || i == V2_URL;
+        ck_assert_int_eq(authenticate(heads[i]), is_presigned ? ST_EXPIRED : ST_SKEWED);
+    }
+}
+END_TEST
+
+START_TEST(a_signature_is_refused_once_the_secret_key_has_changed)
 {
     for (int i = 0; i < HEADS; i++) {
-        ck_assert(!load("K secret read"));
-        ck_assert_msg(!check(heads[i]), "%s", heads[i]);
+        ck_ok(load_credentials("K secret read"));
+        ck_ok(authenticate(heads[i]));
 
-        /* Another path is refused. */
-        ck_assert(check(edit(heads[i], " /", " /x")) && !signer.account);
+        /* curl 7 sends no hash of its upload, so the status says that it may have signed the body.
+         */
+        ck_ok(load_credentials("K other read"));
+        ck_assert_int_eq(authenticate(heads[i]), i == CURL7_UPLOAD ? ST_BODY_SIGNED : ST_SIGNATURE);
+    }
+}
+END_TEST
 
-        /* So is the same request after more than an hour. */
-        context.now_ms += 3700000;
-        ck_assert_int_eq(check(heads[i]), i == V4_URL || i == V2_URL ? ST_EXPIRED : ST_SKEWED);
-        context.now_ms -= 3700000;
+START_TEST(a_signature_is_refused_once_the_access_key_is_gone)
+{
+    for (int i = 0; i < HEADS; i++) {
+        ck_ok(load_credentials("K secret read"));
+        ck_ok(authenticate(heads[i]));
 
-        /* So are another secret key and an unknown access key. curl 7 sends no hash of its upload,
-         * so the status then says that it may have signed the body. */
-        ck_assert(!load("K other read"));
-        ck_assert_int_eq(check(heads[i]), i == CURL7_UPLOAD ? ST_BODY_SIGNED : ST_SIGNATURE);
-        ck_assert(!load("L secret read"));
-        ck_assert_int_eq(check(heads[i]), ST_NO_ACCOUNT);
+        ck_ok(load_credentials("L secret read"));
+        ck_assert_int_eq(authenticate(heads[i]), ST_NO_ACCOUNT);
     }
 }
 END_TEST
@@ -178,66 +257,156 @@ END_TEST
 START_TEST(only_equivalent_changes_keep_a_signature_valid)
 {
     static const struct {
+        const char *name;
         int head;
-        enum status st;
-        const char *from, *to;
+        const char *from; /* This text in the head is replaced by `to`. */
+        const char *to;
+        enum status expected;
     } rows[] = {
-        {V4, ST_OK, "=%2F", "=/"}, /* Another encoding of the same query. */
-        {V4, ST_OK, "x%20y", "x+y"},
-        {V4, ST_OK, ", Sig", ",Sig"},          /* The space is optional. */
-        {V4, ST_SIGNATURE, "a: 3", "a: 4"},    /* A signed header changes. */
-        {V4, ST_HEADER_UNSIGNED, "host;", ""}, /* Host must be signed. */
-        {V4, ST_UNDATED, "X-Amz-Date", "X"},
-        {V4, ST_AUTHORIZATION, "/s3/", "/"}, /* The scope lacks its service. */
-        {V4_URL, ST_HEADER_UNSIGNED, "Host:", "x-amz-copy-source: b/c\r\nHost:"},
-        {V4_URL, ST_BAD_REQUEST, "uploadId", "%75ploadId"}, /* A parameter's name is encoded. */
-        {V4_URL, ST_EXPIRED, "=3600", "=604801"},           /* More than a week. */
-        {V4_URL, ST_SIGNATURE, "=3600", "=3601"},
-        {V2_URL, ST_OK, "x-amz-acl: private\r\n", ""}, /* The query has this header too. */
-        {V2_URL, ST_SIGNATURE, "?", "?acl&"},          /* A subresource is added. */
+        {.name = "a slash in the query is not encoded",
+         .head = V4,
+         .from = "=%2F",
+         .to = "=/",
+         .expected = ST_OK},
+        {.name = "a space in the query becomes a plus",
+         .head = V4,
+         .from = "x%20y",
+         .to = "x+y",
+         .expected = ST_OK},
+        {.name = "an optional space is removed",
+         .head = V4,
+         .from = ", Sig",
+         .to = ",Sig",
+         .expected = ST_OK},
+        {.name = "a signed header changes",
+         .head = V4,
+         .from = "a: 3",
+         .to = "a: 4",
+         .expected = ST_SIGNATURE},
+        {.name = "Host is not signed",
+         .head = V4,
+         .from = "host;",
+         .to = "",
+         .expected = ST_HEADER_UNSIGNED},
+        {.name = "the date is missing",
+         .head = V4,
+         .from = "X-Amz-Date",
+         .to = "X",
+         .expected = ST_UNDATED},
+        {.name = "the scope lacks its service",
+         .head = V4,
+         .from = "/s3/",
+         .to = "/",
+         .expected = ST_AUTHORIZATION},
+        {.name = "an unsigned x-amz header is added",
+         .head = V4_URL,
+         .from = "Host:",
+         .to = "x-amz-copy-source: b/c\r\nHost:",
+         .expected = ST_HEADER_UNSIGNED},
+        {.name = "a parameter's name is encoded",
+         .head = V4_URL,
+         .from = "uploadId",
+         .to = "%75ploadId",
+         .expected = ST_BAD_REQUEST},
+        {.name = "the URL lasts more than a week",
+         .head = V4_URL,
+         .from = "=3600",
+         .to = "=604801",
+         .expected = ST_EXPIRED},
+        {.name = "the URL is extended by a second",
+         .head = V4_URL,
+         .from = "=3600",
+         .to = "=3601",
+         .expected = ST_SIGNATURE},
+        {.name = "a header that the query repeats is removed",
+         .head = V2_URL,
+         .from = "x-amz-acl: private\r\n",
+         .to = "",
+         .expected = ST_OK},
+        {.name = "a subresource is added",
+         .head = V2_URL,
+         .from = "?",
+         .to = "?acl&",
+         .expected = ST_SIGNATURE},
     };
 
-    for (size_t i = 0; i < COUNT(rows); i++)
-        ck_assert_msg(check(edit(heads[rows[i].head], rows[i].from, rows[i].to)) == rows[i].st,
-                      "row %zu", i);
-
-    /* With --data, curl 7 signs the hash of the body, but does not send that hash. */
-    ck_assert_int_eq(check(curl7_signed_data), ST_BODY_SIGNED);
-
-    /* A version 2 signature also covers a bucket that is named in the host. */
-    context.host_bucket = "b";
-    ck_assert(!check(edit(heads[V2_URL], "/b/", "/")) && signer.version2);
+    FOR_EACH (row, rows) {
+        const char *edited = edit(heads[row->head], row->from, row->to);
+        ck_row(authenticate(edited) == row->expected);
+    }
 }
 END_TEST
 
-START_TEST(unsigned_and_basic_requests_need_to_be_allowed)
+/* With --data, curl 7 signs the hash of the body, but does not send that hash. */
+START_TEST(a_signed_body_without_its_hash_gets_its_own_status)
 {
-    /* An unsigned request needs the account "anonymous". */
-    ck_assert_int_eq(check(PUT), ST_UNSIGNED);
-    ck_assert(!load("K secret read\nAnonymous - read"));
-    ck_assert(!check(PUT) && account_is_anonymous(signer.account));
-
-    /* Basic authentication needs `context.basic`. The Base64 texts are "K:secret" twice, "K:secr"
-     * and "anonymous:-". */
-    ck_assert_int_eq(check(PUT "Authorization: Basic SzpzZWNyZXQ=\r\n"), ST_BASIC_EXPOSED);
-    context.basic = true;
-    ck_assert_int_eq(check(PUT "Authorization: basic SzpzZWNyZXQ=\r\n"), ST_OK);
-    ck_assert_int_eq(check(PUT "Authorization: Basic SzpzZWNy\r\n"), ST_SIGNATURE);
-    ck_assert_int_eq(check(PUT "Authorization: Basic YW5vbnltb3VzOi0=\r\n"), ST_NO_ACCOUNT);
-    ck_assert_int_eq(check(PUT "Authorization: Basic !\r\n"), ST_AUTHORIZATION);
+    ck_assert_int_eq(authenticate(curl7_signed_data), ST_BODY_SIGNED);
 }
 END_TEST
+
+START_TEST(a_version_2_signature_covers_a_bucket_that_is_named_in_the_host)
+{
+    context.host_bucket = "b";
+    const char *without_bucket_in_path = edit(heads[V2_URL], "/b/", "/");
+
+    ck_ok(authenticate(without_bucket_in_path));
+    ck_assert(signer.version2);
+}
+END_TEST
+
+/* --- Requests without a signature --- */
+
+START_TEST(an_unsigned_request_needs_the_anonymous_account)
+{
+    ck_assert_int_eq(authenticate(PUT), ST_UNSIGNED);
+
+    ck_ok(load_credentials("K secret read\nAnonymous - read"));
+    ck_ok(authenticate(PUT));
+    ck_assert(account_is_anonymous(signer.account));
+}
+END_TEST
+
+START_TEST(basic_authentication_is_refused_unless_it_is_enabled)
+{
+    ck_ok(load_credentials("K secret read\nAnonymous - read"));
+    /* The Base64 text is "K:secret". */
+    ck_assert_int_eq(authenticate(PUT "Authorization: Basic SzpzZWNyZXQ=\r\n"), ST_BASIC_EXPOSED);
+}
+END_TEST
+
+START_TEST(basic_authentication_needs_the_secret_key_of_a_real_account)
+{
+    static const struct {
+        const char *name; /* The decoded text. */
+        const char *request;
+        enum status expected;
+    } rows[] = {
+        {"K:secret", PUT "Authorization: basic SzpzZWNyZXQ=\r\n", ST_OK},
+        {"K:secr", PUT "Authorization: Basic SzpzZWNy\r\n", ST_SIGNATURE},
+        {"anonymous:-", PUT "Authorization: Basic YW5vbnltb3VzOi0=\r\n", ST_NO_ACCOUNT},
+        {"not Base64", PUT "Authorization: Basic !\r\n", ST_AUTHORIZATION},
+    };
+    ck_ok(load_credentials("K secret read\nAnonymous - read"));
+    context.basic = true;
+
+    FOR_EACH (row, rows)
+        ck_row(authenticate(row->request) == row->expected);
+}
+END_TEST
+
+/* --- Signing keys. Each is derived from a secret key and a scope, which includes the day. --- */
 
 static enum status check_signed_by(const char *access_key, const char *secret)
 {
     struct buf text = BUF_INIT;
     buf_adds(&text, "GET /b/k HTTP/1.1\r\nHost: h\r\n");
     signature_sign(&text, access_key, secret, NULL, "GET", "h", "/b/k", context.now_ms);
-    enum status st = check(buf_text(&text));
+    enum status st = authenticate(buf_text(&text));
     buf_free(&text);
     return st;
 }
 
+/* Returns whether the cache has this signing key. If so, the cached key must be correct. */
 static bool is_cached(const char *secret, const char *scope)
 {
     struct signing_key_id id;
@@ -250,43 +419,60 @@ static bool is_cached(const char *secret, const char *scope)
     return true;
 }
 
-START_TEST(a_cached_signing_key_serves_only_its_secret_and_day)
+START_TEST(a_failed_check_adds_no_signing_key_to_the_cache)
 {
+    /* A successful check shows today's scope, and caches the signing key of the old secret key. */
+    ck_ok(check_signed_by("K", "secret"));
     char scope[sizeof signer.scope];
-    ck_assert(!check_signed_by("K", "secret"));
     memcpy(scope, signer.scope, sizeof scope);
+    ck_assert(is_cached("secret", scope));
 
-    /* A failed check adds nothing to the cache. */
-    ck_assert(!load("K first read\nL second read"));
+    ck_ok(load_credentials("K first read\nL second read"));
     ck_assert_int_eq(check_signed_by("K", "secret"), ST_SIGNATURE);
     ck_assert_int_eq(check_signed_by("M", "the secret of no account"), ST_NO_ACCOUNT);
-    ck_assert(!is_cached("first", scope) && !is_cached("the secret of no account", scope));
 
-    /* Each account has its own signing key, also once that is cached. */
+    ck_assert(!is_cached("first", scope));
+    ck_assert(!is_cached("the secret of no account", scope));
+}
+END_TEST
+
+START_TEST(a_cached_signing_key_serves_only_its_account_and_day)
+{
+    ck_ok(load_credentials("K first read\nL second read"));
+
+    /* The first round derives the signing keys, and the second finds them in the cache. */
+    char scope[sizeof signer.scope];
     for (int round = 0; round < 2; round++) {
-        ck_assert(!check_signed_by("K", "first") && signer.has_key);
-        ck_assert(!check_signed_by("L", "second"));
+        ck_ok(check_signed_by("K", "first"));
+        ck_assert(signer.has_key);
+        memcpy(scope, signer.scope, sizeof scope);
+        ck_ok(check_signed_by("L", "second"));
         ck_assert_int_eq(check_signed_by("L", "first"), ST_SIGNATURE);
     }
-    ck_assert(is_cached("first", scope) && is_cached("second", scope));
+    ck_assert(is_cached("first", scope));
+    ck_assert(is_cached("second", scope));
 
     /* The next day has another scope. */
     context.now_ms += 24ULL * 3600 * 1000;
-    ck_assert(!check_signed_by("K", "first") && strcmp(signer.scope, scope) != 0);
+    ck_ok(check_signed_by("K", "first"));
+    ck_assert_str_ne(signer.scope, scope);
 
     /* A cached signing key does not outlive its account. */
-    ck_assert(!load("L second read"));
+    ck_ok(load_credentials("L second read"));
     ck_assert_int_eq(check_signed_by("K", "first"), ST_NO_ACCOUNT);
 }
 END_TEST
 
-/* The result is the HMAC-SHA256 of an empty text with an empty key. */
+/* Computes an HMAC with some key, and then writes the HMAC of an empty text with an empty key to
+ * `hex`. Both use this thread's context. A failure leaves `hex` as it is. */
 static void *hmac_after_another_key(void *hex)
 {
     unsigned char mac[SHA256_SIZE];
-    if (crypto_digest(CRYPTO_SHA256, "a", 1, mac) &&
-        crypto_hmac(CRYPTO_SHA256, mac, sizeof mac, "a", 1, mac) &&
-        crypto_hmac(CRYPTO_SHA256, NULL, 0, "", 0, mac))
+    if (!crypto_digest(CRYPTO_SHA256, "a", 1, mac))
+        return NULL;
+    if (!crypto_hmac(CRYPTO_SHA256, mac, sizeof mac, "a", 1, mac))
+        return NULL;
+    if (crypto_hmac(CRYPTO_SHA256, NULL, 0, "", 0, mac))
         crypto_hex(mac, hex);
     return NULL;
 }
@@ -296,7 +482,10 @@ START_TEST(a_reused_context_forgets_its_key)
 {
     char hex[SHA256_HEX + 1] = "";
     pthread_t thread;
-    ck_assert(thread_start(&thread, hmac_after_another_key, hex) && !pthread_join(thread, NULL));
+    ck_assert(thread_start(&thread, hmac_after_another_key, hex));
+    ck_assert(!pthread_join(thread, NULL));
+
+    /* This is the HMAC-SHA256 of an empty text with an empty key. */
     ck_assert_str_eq(hex, "b613679a0814d9ec772f95d778c35fc5ff1697c493715653c6c712144292c5ad");
 }
 END_TEST
@@ -306,37 +495,44 @@ START_TEST(any_key_can_be_granted_and_signed_for)
     for (int round = 0; round < 300; round++) {
         char key[20] = "/";
         for (size_t i = 1; i < sizeof key; i++)
-            key[i] = (char)(1 + below(255));
-        struct buf target = BUF_INIT, text = BUF_INIT;
+            key[i] = (char)(1 + random_below(255));
+        SCOPED_BUF target = BUF_INIT;
         key_encode(&target, key, sizeof key);
 
-        ck_assert(!load(edit("K secret read @", "@", buf_text(&target))));
-        buf_adds(&target, "?start=");
-        key_encode(&target, key, below(sizeof key));
-        buf_addf(&text, "GET %s HTTP/1.1\r\nHost: h\r\n", buf_text(&target));
-        signature_sign(&text, "K", "secret", NULL, "GET", "h", buf_text(&target), context.now_ms);
+        /* The account's only prefix is this random key. */
+        SCOPED_BUF line = BUF_INIT;
+        buf_addf(&line, "K secret read %s", buf_text(&target));
+        ck_ok(load_credentials(buf_text(&line)));
 
-        ck_assert(!check(buf_text(&text)));
+        /* The request has the key in its path, and a part of the key in its query. */
+        buf_adds(&target, "?start=");
+        key_encode(&target, key, random_below(sizeof key));
+        SCOPED_BUF request = BUF_INIT;
+        buf_addf(&request, "GET %s HTTP/1.1\r\nHost: h\r\n", buf_text(&target));
+        signature_sign(&request, "K", "secret", NULL, "GET", "h", buf_text(&target),
+                       context.now_ms);
+
+        ck_ok(authenticate(buf_text(&request)));
         ck_assert(account_may(signer.account, RIGHT_READ, key, sizeof key));
 
         /* A key that differs in one bit is outside the prefix. */
-        key[below(sizeof key)] ^= 1;
+        key[random_below(sizeof key)] ^= 1;
         ck_assert(!account_may_see(signer.account, key, sizeof key));
-
-        buf_free(&target);
-        buf_free(&text);
     }
 }
 END_TEST
 
 /* --- Bodies --- */
 
+/* A payload decodes and verifies a body on its way from the connection to a sink. The test plays
+ * both the connection and the sink. */
 static struct payload *payload;
-static const struct http_body_sink *reader;
+static const struct http_body_sink *reader; /* The connection passes its bytes to this. */
 static void *reader_arg;
-static enum status outcome;
-static bool full;      /* The sink has refused bytes, and must get no more until it resumes. */
-static char kept[100]; /* The checksum that the body had at its end. */
+static struct buf received; /* The bytes that the sink has accepted. */
+static enum status outcome; /* The status with which the body has ended. */
+static bool sink_is_full;   /* The sink has refused bytes, and must get no more until it resumes. */
+static char final_checksum[100]; /* The body's checksum at its end, as "HEADER:BASE64". */
 
 void http_request_read_body(struct http_request *req, const struct http_body_sink *sink, void *arg)
 {
@@ -348,121 +544,176 @@ void http_request_read_body(struct http_request *req, const struct http_body_sin
 void http_request_resume_body(struct http_request *req)
 {
     (void)req;
-    full = false;
+    sink_is_full = false;
 }
 
-static void end(void *arg, enum status st)
+static void sink_end(void *arg, enum status st)
 {
     (void)arg;
     const struct checksum_value *checksum = payload_checksum(payload);
-    snprintf(kept, sizeof kept, "%s:%s", checksum_header(checksum->algorithm), checksum->base64);
+    snprintf(final_checksum, sizeof final_checksum, "%s:%s", checksum_header(checksum->algorithm),
+             checksum->base64);
     outcome = st;
     payload_free(payload);
     payload = NULL;
 }
 
-/* A sink that accepts a random number of bytes, and fails at a '!'. */
-static size_t take(void *arg, const char *data, size_t len)
+/* Accepts a random number of the bytes. At a '!', it ends the body with ST_TOO_LARGE. */
+static size_t sink_data(void *arg, const char *data, size_t len)
 {
-    ck_assert(!full);
-    size_t took = below(2) ? len : below(len);
-    full = took < len;
-    buf_add(&got, data, took);
+    ck_assert(!sink_is_full);
+    bool accepts_all = random_below(2);
+    size_t accepted = accepts_all ? len : random_below(len);
+    sink_is_full = accepted < len;
+    buf_add(&received, data, accepted);
     if (memchr(data, '!', len))
-        end(arg, ST_TOO_LARGE);
-    return took;
+        sink_end(arg, ST_TOO_LARGE);
+    return accepted;
 }
 
-/* Sends a request's body in pieces of random sizes. */
-static enum status upload(const char *text, const char *body)
+/* Sends a request's body in pieces of random sizes, and returns the payload's verdict. */
+static enum status upload(const char *request, const char *body)
 {
-    static const struct http_body_sink sink = {take, end};
-    check(text);
+    (void)authenticate(
+        request); /* This sets `head` and `signer`. Most of the requests are unsigned. */
     head.length = strlen(body);
-    buf_clear(&got);
+    buf_clear(&received);
+
+    const bool checksums_describe_body = true;
     const char *reason;
-    enum status st = payload_new(&payload, NULL, &head, &signer, true, &reason);
-    if (st)
+    enum status st = payload_new(&payload, NULL, &head, &signer, checksums_describe_body, &reason);
+    if (st != ST_OK)
         return st;
+
+    static const struct http_body_sink sink = {.data = sink_data, .end = sink_end};
     struct http_source *source = payload_source(payload);
-    uint64_t length = (uint64_t)source->length;
+    uint64_t announced_length = (uint64_t)source->length;
     source->read(source, &sink, NULL);
     while (payload && *body) {
         source->resume(source);
-        body += reader->data(reader_arg, body, 1 + below(strlen(body)));
+        size_t piece = 1 + random_below(strlen(body));
+        body += reader->data(reader_arg, body, piece);
     }
     if (payload)
         reader->end(reader_arg, ST_OK);
-    ck_assert_uint_le(got.len, length);
+
+    ck_assert_uint_le(received.len, announced_length);
     return outcome;
 }
 
 START_TEST(a_body_must_match_its_hash_or_checksum)
 {
-    const char *const fields[] = {
-        "x-amz-checksum-crc32:y/Q5Jg==",
-        "X-Amz-Checksum-CRC32C:4waSgw==",
-        "x-amz-checksum-crc64nvme:rosUhgp5mIg=",
-        "x-amz-checksum-sha1:98O8HYCOBHMq32eZZczDTKeuNEE=",
-        "x-amz-checksum-sha256:FeKw08M4keuw8e9gnsQZQgwg4yDOlMZfvIwzEkSOsiU=",
-        "x-amz-content-sha256:15e2b0d3c33891ebb0f1ef609ec419420c20e320ce94c65fbc8c3312448eb225",
+    static const struct {
+        const char *name; /* A header that describes the body "123456789". */
+        enum status mismatch;
+    } rows[] = {
+        {"x-amz-checksum-crc32:y/Q5Jg==", ST_CHECKSUM},
+        {"X-Amz-Checksum-CRC32C:4waSgw==", ST_CHECKSUM},
+        {"x-amz-checksum-crc64nvme:rosUhgp5mIg=", ST_CHECKSUM},
+        {"x-amz-checksum-sha1:98O8HYCOBHMq32eZZczDTKeuNEE=", ST_CHECKSUM},
+        {"x-amz-checksum-sha256:FeKw08M4keuw8e9gnsQZQgwg4yDOlMZfvIwzEkSOsiU=", ST_CHECKSUM},
+        {"x-amz-content-sha256:15e2b0d3c33891ebb0f1ef609ec419420c20e320ce94c65fbc8c3312448eb225",
+         ST_PAYLOAD_HASH},
     };
 
-    /* Each header accepts the right body, and refuses a changed one. */
-    for (int round = 0; round < 300; round++) {
-        const char *text = edit(PUT "@\r\n", "@", fields[below(COUNT(fields))]);
-        ck_assert_msg(!upload(text, "123456789"), "%s", text);
-        ck_assert_int_eq(upload(text, "123456780"),
-                         strstr(text, "content") ? ST_PAYLOAD_HASH : ST_CHECKSUM);
+    FOR_EACH (row, rows) {
+        SCOPED_BUF request = BUF_INIT;
+        buf_addf(&request, PUT "%s\r\n", row->name);
+
+        /* Each round cuts the body into other pieces. */
+        for (int round = 0; round < 50; round++) {
+            ck_row(upload(buf_text(&request), "123456789") == ST_OK);
+            ck_row(upload(buf_text(&request), "123456780") == row->mismatch);
+        }
     }
+}
+END_TEST
 
-    /* Malformed values are refused. */
+#define MALFORMED_CHECKSUM PUT "x-amz-checksum-crc32: AAAAAA==-2\r\n"
+
+START_TEST(a_malformed_hash_or_checksum_is_refused)
+{
     ck_assert_int_eq(upload(PUT "x-amz-content-sha256: x\r\n", ""), ST_PAYLOAD_HASH);
-    ck_assert_int_eq(upload(PUT "x-amz-checksum-crc32: AAAAAA==-2\r\n", ""), ST_CHECKSUM);
+    ck_assert_int_eq(upload(MALFORMED_CHECKSUM, ""), ST_CHECKSUM);
+}
+END_TEST
 
-    /* The last, malformed checksum is ignored if the caller says that it is not about this body. */
+START_TEST(a_checksum_that_does_not_describe_the_body_is_ignored)
+{
+    ck_assert_int_eq(authenticate(MALFORMED_CHECKSUM), ST_UNSIGNED);
+    head.length = 0;
+
+    const bool checksums_describe_body = false;
     const char *reason;
-    ck_assert(!payload_new(&payload, NULL, &head, &signer, false, &reason));
+    ck_ok(payload_new(&payload, NULL, &head, &signer, checksums_describe_body, &reason));
     payload_free(payload);
 }
 END_TEST
 
-START_TEST(unsigned_chunks_must_match_their_length_and_trailer)
+/* This is "abc" in two chunks, without a trailer. */
+static const char abc_in_chunks[] = "1\r\na\r\n2\r\nbc\r\n0\r\n\r\n";
+
+START_TEST(unsigned_chunks_are_decoded)
 {
-    const char *body = "1\r\na\r\n2\r\nbc\r\n0\r\n\r\n";
-    const char *trailing = FRAMED "x-amz-trailer: x-amz-checksum-crc32\r\n";
-    ck_assert(!upload(FRAMED, body));
-    ck_assert_str_eq(buf_text(&got), "abc");
-    ck_assert_int_eq(upload(FRAMED, edit(body, "a", "!")), ST_TOO_LARGE);
-    ck_assert_int_eq(upload(FRAMED "x-amz-decoded-content-length: 2\r\n", body), ST_INCOMPLETE);
-    ck_assert_int_eq(upload(FRAMED "x-amz-decoded-content-length: 4\r\n", body), ST_INCOMPLETE);
-    /* The body lacks the trailer that the head announces. */
-    ck_assert_int_eq(upload(trailing, body), ST_INCOMPLETE);
-    /* The CRC32 of an empty body is 0, which is "AAAAAA==" in Base64. */
-    ck_assert(!upload(trailing, "0\r\nx-amz-checksum-crc32:AAAAAA==\r\n\r\n"));
-    ck_assert_int_eq(upload(trailing, "0\r\nx-amz-checksum-crc32:BAAAAA==\r\n\r\n"), ST_CHECKSUM);
+    ck_ok(upload(CHUNKED_PUT, abc_in_chunks));
+    ck_assert_str_eq(buf_text(&received), "abc");
 }
 END_TEST
 
+START_TEST(a_sink_can_end_a_body_between_chunks)
+{
+    const char *body = edit(abc_in_chunks, "a", "!"); /* The sink fails at the '!'. */
+    ck_assert_int_eq(upload(CHUNKED_PUT, body), ST_TOO_LARGE);
+}
+END_TEST
+
+START_TEST(unsigned_chunks_must_have_the_announced_length)
+{
+    ck_assert_int_eq(upload(CHUNKED_PUT "x-amz-decoded-content-length: 2\r\n", abc_in_chunks),
+                     ST_INCOMPLETE);
+    ck_assert_int_eq(upload(CHUNKED_PUT "x-amz-decoded-content-length: 4\r\n", abc_in_chunks),
+                     ST_INCOMPLETE);
+}
+END_TEST
+
+START_TEST(an_announced_trailer_must_arrive_and_match)
+{
+    const char *request = CHUNKED_PUT "x-amz-trailer: x-amz-checksum-crc32\r\n";
+    ck_assert_int_eq(upload(request, abc_in_chunks), ST_INCOMPLETE);
+
+    /* The CRC32 of an empty body is 0, which is "AAAAAA==" in Base64. */
+    ck_ok(upload(request, "0\r\nx-amz-checksum-crc32:AAAAAA==\r\n\r\n"));
+    ck_assert_int_eq(upload(request, "0\r\nx-amz-checksum-crc32:BAAAAA==\r\n\r\n"), ST_CHECKSUM);
+}
+END_TEST
+
+/* `stream_body` belongs to heads[STREAM]. It is "123456789" in signed chunks, with a checksum in
+ * its trailer. */
 START_TEST(signed_chunks_allow_no_change_and_no_cut)
 {
     for (size_t i = 0; i < strlen(stream_body); i++) {
         char body[sizeof stream_body];
         memcpy(body, stream_body, sizeof body);
-        ck_assert(!upload(heads[STREAM], body));
-        ck_assert_str_eq(buf_text(&got), "123456789");
-        ck_assert_str_eq(kept, "x-amz-checksum-crc32:y/Q5Jg==");
+        ck_ok(upload(heads[STREAM], body));
+        ck_assert_str_eq(buf_text(&received), "123456789");
+        ck_assert_str_eq(final_checksum, "x-amz-checksum-crc32:y/Q5Jg==");
 
         body[i] ^= 0x10;
-        ck_assert_msg(upload(heads[STREAM], body), "changed at %zu", i);
-        body[i] = 0;
-        ck_assert_msg(upload(heads[STREAM], body), "cut at %zu", i);
-    }
+        ck_assert_msg(upload(heads[STREAM], body) != ST_OK, "changed at %zu", i);
 
-    /* Without credentials, the chunks' signatures are not checked. */
+        body[i] = '\0';
+        ck_assert_msg(upload(heads[STREAM], body) != ST_OK, "cut at %zu", i);
+    }
+}
+END_TEST
+
+START_TEST(a_store_without_credentials_ignores_the_signatures_of_chunks)
+{
     credentials_free(credentials);
     credentials = NULL;
-    ck_assert(!upload(heads[STREAM], edit(stream_body, "signature=", "signature=x")));
+
+    const char *wrongly_signed = edit(stream_body, "signature=", "signature=x");
+    ck_ok(upload(heads[STREAM], wrongly_signed));
 }
 END_TEST
 
@@ -472,50 +723,122 @@ START_TEST(a_signature_is_valid_only_in_its_time_and_scope)
 {
     static const struct {
         const char *name;
-        /* The check happens `after_s` seconds after the signing, and `age_s` seconds after the
-         * request arrived. If an edit from `from` to `to` gives ST_SIGNATURE, it has passed the
-         * other checks. */
-        int head, after_s;
-        enum status st;
-        unsigned age_s;
-        const char *from, *to;
+        int head;
+        int after_s;    /* The check happens this long after the signing. */
+        unsigned age_s; /* The check happens this long after the request arrived. */
+        /* If `from` is set, it is replaced by `to` in the head. ST_SIGNATURE then shows that the
+         * edited request has passed the other checks. */
+        const char *from;
+        const char *to;
+        enum status expected;
     } rows[] = {
-        {"15 minutes old", V4, 900, .st = ST_OK},
-        {"older", V4, 901, .st = ST_SKEWED},
-        {"15 minutes ahead", V4, -900, .st = ST_OK},
-        {"further ahead", V4, -901, .st = ST_SKEWED},
-        {"an unsigned Date renews nothing", V4, 3600, ST_SKEWED, .from = "Host",
-         "Date: Fri, 25 Dec 2026 01:31:48 GMT\r\nHost"},
-        {"a time zone is understood", V4, 0, ST_SIGNATURE, .from = "20261225T003148Z",
-         "Fri, 25 Dec 2026 02:31:48 +0200"},
-        {"yesterday's signing key", V4, 0, ST_AUTHORIZATION, .from = "K/20261225", "K/20261224"},
-        {"a longer day", V4, 0, ST_AUTHORIZATION, .from = "K/20261225", "K/202612250"},
-        {"another kind of scope", V4, 0, ST_AUTHORIZATION, .from = "aws4_request", "aws5_request"},
-        {"the signature's last digit", V4, 0, ST_SIGNATURE, .from = "81b6\r", "81b7\r"},
-        {"a URL's last second", V4_URL, 3600, .st = ST_OK},
-        {"an expired URL", V4_URL, 3601, .st = ST_EXPIRED},
-        {"a URL that arrived in time", V4_URL, 3610, ST_OK, .age_s = 10},
-        {"a URL that arrived too late", V4_URL, 3611, ST_EXPIRED, .age_s = 10},
-        {"a URL that is 15 minutes ahead", V4_URL, -900, .st = ST_OK},
-        {"a postdated URL", V4_URL, -901, .st = ST_SKEWED},
-        {"a week is not too long", V4_URL, 0, ST_SIGNATURE, .from = "=3600", "=604800"},
-        {"a second is not too short", V4_URL, 0, ST_SIGNATURE, .from = "=3600", "=1"},
-        {"no time at all", V4_URL, 0, ST_EXPIRED, .from = "=3600", "=0"},
-        {"a unit", V4_URL, 0, ST_AUTHORIZATION, .from = "=3600", "=1h"},
-        {"another algorithm", V4_URL, 0, ST_AUTHORIZATION, .from = "SHA256", "SHA512"},
-        {"the last second in version 2", V2_URL, 3600, .st = ST_OK},
-        {"expired in version 2", V2_URL, 3601, .st = ST_EXPIRED},
-        {"extended in version 2", V2_URL, 0, ST_SIGNATURE, .from = "Expires=17", "Expires=18"},
-        {"the last digits in version 2", V2_URL, 0, ST_SIGNATURE, .from = "X6g%3D", "X6A%3D"},
+        {.name = "15 minutes old", .head = V4, .after_s = 900, .expected = ST_OK},
+        {.name = "older", .head = V4, .after_s = 901, .expected = ST_SKEWED},
+        {.name = "15 minutes ahead", .head = V4, .after_s = -900, .expected = ST_OK},
+        {.name = "further ahead", .head = V4, .after_s = -901, .expected = ST_SKEWED},
+        {.name = "an unsigned Date renews nothing",
+         .head = V4,
+         .after_s = 3600,
+         .expected = ST_SKEWED,
+         .from = "Host",
+         .to = "Date: Fri, 25 Dec 2026 01:31:48 GMT\r\nHost"},
+        {.name = "a time zone is understood",
+         .head = V4,
+         .expected = ST_SIGNATURE,
+         .from = "20261225T003148Z",
+         .to = "Fri, 25 Dec 2026 02:31:48 +0200"},
+        {.name = "yesterday's signing key",
+         .head = V4,
+         .expected = ST_AUTHORIZATION,
+         .from = "K/20261225",
+         .to = "K/20261224"},
+        {.name = "a longer day",
+         .head = V4,
+         .expected = ST_AUTHORIZATION,
+         .from = "K/20261225",
+         .to = "K/202612250"},
+        {.name = "another kind of scope",
+         .head = V4,
+         .expected = ST_AUTHORIZATION,
+         .from = "aws4_request",
+         .to = "aws5_request"},
+        {.name = "the signature's last digit",
+         .head = V4,
+         .expected = ST_SIGNATURE,
+         .from = "81b6\r",
+         .to = "81b7\r"},
+        {.name = "a URL's last second", .head = V4_URL, .after_s = 3600, .expected = ST_OK},
+        {.name = "an expired URL", .head = V4_URL, .after_s = 3601, .expected = ST_EXPIRED},
+        {.name = "a URL that arrived in time",
+         .head = V4_URL,
+         .after_s = 3610,
+         .expected = ST_OK,
+         .age_s = 10},
+        {.name = "a URL that arrived too late",
+         .head = V4_URL,
+         .after_s = 3611,
+         .expected = ST_EXPIRED,
+         .age_s = 10},
+        {.name = "a URL that is 15 minutes ahead",
+         .head = V4_URL,
+         .after_s = -900,
+         .expected = ST_OK},
+        {.name = "a postdated URL", .head = V4_URL, .after_s = -901, .expected = ST_SKEWED},
+        {.name = "a week is not too long",
+         .head = V4_URL,
+         .expected = ST_SIGNATURE,
+         .from = "=3600",
+         .to = "=604800"},
+        {.name = "a second is not too short",
+         .head = V4_URL,
+         .expected = ST_SIGNATURE,
+         .from = "=3600",
+         .to = "=1"},
+        {.name = "no time at all",
+         .head = V4_URL,
+         .expected = ST_EXPIRED,
+         .from = "=3600",
+         .to = "=0"},
+        {.name = "a unit",
+         .head = V4_URL,
+         .expected = ST_AUTHORIZATION,
+         .from = "=3600",
+         .to = "=1h"},
+        {.name = "another algorithm",
+         .head = V4_URL,
+         .expected = ST_AUTHORIZATION,
+         .from = "SHA256",
+         .to = "SHA512"},
+        {.name = "the last second in version 2",
+         .head = V2_URL,
+         .after_s = 3600,
+         .expected = ST_OK},
+        {.name = "expired in version 2", .head = V2_URL, .after_s = 3601, .expected = ST_EXPIRED},
+        {.name = "extended in version 2",
+         .head = V2_URL,
+         .expected = ST_SIGNATURE,
+         .from = "Expires=17",
+         .to = "Expires=18"},
+        {.name = "the last digits in version 2",
+         .head = V2_URL,
+         .expected = ST_SIGNATURE,
+         .from = "X6g%3D",
+         .to = "X6A%3D"},
     };
 
-    for (size_t i = 0; i < COUNT(rows); i++) {
-        const char *text = heads[rows[i].head];
-        context.now_ms = (uint64_t)(SIGNED_AT + rows[i].after_s) * 1000;
-        context.age_ms = rows[i].age_s * UINT64_C(1000);
-        enum status st = check(rows[i].from ? edit(text, rows[i].from, rows[i].to) : text);
-        ck_assert_msg(st == rows[i].st, "%s: %s", rows[i].name, status_text(st));
-        ck_assert_msg(st || signer.in_url == (rows[i].head != V4), "%s", rows[i].name);
+    FOR_EACH (row, rows) {
+        const char *request = heads[row->head];
+        if (row->from)
+            request = edit(request, row->from, row->to);
+        context.now_ms = (uint64_t)(SIGNED_AT + row->after_s) * 1000;
+        context.age_ms = row->age_s * UINT64_C(1000);
+
+        enum status st = authenticate(request);
+
+        ck_assert_msg(st == row->expected, "%s: %s", row->name, status_text(st));
+        bool is_presigned = row->head != V4;
+        if (st == ST_OK)
+            ck_row(signer.in_url == is_presigned);
     }
 }
 END_TEST
@@ -523,19 +846,37 @@ END_TEST
 int main(void)
 {
     const TTest *const tests[] = {rights_and_prefixes_outlive_a_reload,
+                                  a_store_without_credentials_allows_everything,
                                   an_invalid_file_leaves_the_old_credentials_in_force,
-                                  signatures_of_real_clients_verify_only_unchanged,
+                                  an_empty_file_leaves_the_old_credentials_in_force,
+                                  a_directory_is_refused_as_a_credentials_file,
+                                  the_signatures_of_real_clients_are_accepted,
+                                  a_signature_is_refused_for_another_path,
+                                  a_signature_is_refused_after_more_than_an_hour,
+                                  a_signature_is_refused_once_the_secret_key_has_changed,
+                                  a_signature_is_refused_once_the_access_key_is_gone,
                                   only_equivalent_changes_keep_a_signature_valid,
-                                  unsigned_and_basic_requests_need_to_be_allowed,
-                                  a_cached_signing_key_serves_only_its_secret_and_day,
+                                  a_signed_body_without_its_hash_gets_its_own_status,
+                                  a_version_2_signature_covers_a_bucket_that_is_named_in_the_host,
+                                  an_unsigned_request_needs_the_anonymous_account,
+                                  basic_authentication_is_refused_unless_it_is_enabled,
+                                  basic_authentication_needs_the_secret_key_of_a_real_account,
+                                  a_failed_check_adds_no_signing_key_to_the_cache,
+                                  a_cached_signing_key_serves_only_its_account_and_day,
                                   a_reused_context_forgets_its_key,
                                   any_key_can_be_granted_and_signed_for,
                                   a_body_must_match_its_hash_or_checksum,
-                                  unsigned_chunks_must_match_their_length_and_trailer,
+                                  a_malformed_hash_or_checksum_is_refused,
+                                  a_checksum_that_does_not_describe_the_body_is_ignored,
+                                  unsigned_chunks_are_decoded,
+                                  a_sink_can_end_a_body_between_chunks,
+                                  unsigned_chunks_must_have_the_announced_length,
+                                  an_announced_trailer_must_arrive_and_match,
                                   signed_chunks_allow_no_change_and_no_cut,
+                                  a_store_without_credentials_ignores_the_signatures_of_chunks,
                                   a_signature_is_valid_only_in_its_time_and_scope,
                                   NULL};
-    Suite *suite = suite_create("access");
+    Suite *suite = suite_create("common_access");
     tcase_add_checked_fixture(suite_case(suite, "access", tests), setup, teardown);
     return suite_run(suite);
 }
