@@ -20,7 +20,9 @@ run_one()
         awk '{c += $1; f += $2 + $3} END {print c + 0, f + 0}')
     checks=${counts% *}
     bad=${counts#* }
-    passed=$((checks - bad))
+    # check cannot skip a test, so such a test passes, and prints "skipped 1 in NAME: REASON".
+    skipped=$(grep -c '^skipped 1 in ' "$log")
+    passed=$((checks - bad - skipped))
     if [ "$checks" -eq 0 ] || { [ "$code" -ne 0 ] && [ "$bad" -eq 0 ]; }; then
         echo "FAIL $2: exit status $code after $checks checks"
         cat "$log"
@@ -30,6 +32,7 @@ run_one()
         cat "$log"
     else
         echo "ok   $2 ($checks)"
+        grep '^skipped 1 in ' "$log"
     fi >"$1/$name.said"
     echo "$passed $bad" >"$1/$name.count"
 }
