@@ -12,9 +12,15 @@
  * stores only what differs from the earlier one.
  */
 #include "common/base/buf.h"
+#include "tests/unit/rows.h"
 #include "tests/unit/tool/recovery_notation.h"
 #include "tests/unit/tool/resolve_fixture.h"
 #include "tools/larder/recovery/history.h"
+
+enum { VOLUME_A, VOLUME_B }; /* Positions in `volumes`. */
+
+#define NO_EARLIER_INDEX NULL
+#define SCAN_ALL_VOLUMES NULL
 
 static struct inventory *inventory;
 static struct recovery_history history;
@@ -24,46 +30,57 @@ static struct buf stored; /* A description of the entries that were stored. */
 /* Describes an entry as WHERE=NAMING:GENERATION. WHERE is a version's ID, or "key" for the object's
  * key. The naming is "larder" for a null version, and nothing follows the '=' if the entry has no
  * files. A '+' means that the next entry is in the same commit. */
-static enum status store(void *arg UNUSED, const struct history_entry *entry)
+static enum status describe_stored_entry(void *arg UNUSED, const struct history_entry *entry)
 {
     const struct record *record = entry->record;
     struct key key;
     char id[VERSION_ID_TEXT];
     ck_assert_uint_eq(record_violations(record, entry->key), 0);
     (void)version_id_text(version_key_object(&key, entry->key), id);
-    buf_addf(&stored, "%s%s=", stored.len ? " " : "", id[0] ? id : "key");
+
+    if (stored.len)
+        buf_addc(&stored, ' ');
+    buf_addf(&stored, "%s=", id[0] ? id : "key");
     if (record->location_count)
         buf_addf(&stored, "%s:%u", naming_text(record->naming), (unsigned)record->generation);
-    buf_addf(&stored, "%s%s%s", record->has_tombstone ? ",tombstone" : "",
-             record->garbage.count ? ",garbage" : "", entry->more ? "+" : "");
+    if (record->has_tombstone)
+        buf_adds(&stored, ",tombstone");
+    if (record->garbage.count)
+        buf_adds(&stored, ",garbage");
+    if (entry->more)
+        buf_addc(&stored, '+');
     return ST_OK;
 }
 
 /* Begins the history of one object in a store with the volumes a:1 and b:1. The scan skips
  * `excluded`, unless that is NULL. */
-static void begin(const char *excluded)
+static void begin_history(const char *excluded)
 {
-    const struct option_list all = {(char **)(void *)volumes, 2};
-    const struct option_list without = {(char **)(void *)&excluded, excluded != NULL};
+    const struct option_list all = {.items = (char **)(void *)volumes, .count = 2};
+    const struct option_list without = {.items = (char **)(void *)&excluded,
+                                        .count = excluded ? 1 : 0};
     ck_assert_int_eq(inventory_new(&inventory, &all, &without), ST_OK);
-    const struct resolve_options options = {inventory, 1, 1, BACKUP_MS, false};
-    history = (struct recovery_history){.resolver = resolver_new(&options), .store = store};
+    const struct resolve_options options = {
+        .inventory = inventory, .subvolumes = 1, .replicas = 1, .index_ms = BACKUP_MS};
+    history = (struct recovery_history){.resolver = resolver_new(&options),
+                                        .store = describe_stored_entry};
     ck_assert_ptr_nonnull(history.resolver);
     begin_key("/bucket/k");
     object = group.key;
 }
 
 /* Adds a file without extended attributes to the current group. */
-static void file(uint64_t generation, enum naming naming)
+static void add_scanned_file(uint64_t generation, enum naming naming)
 {
-    struct scan_file *copy = add_copy(0, generation, "");
-    copy->naming = naming;
-    copy->size = naming_is_marker(naming) ? 0 : 10;
+    struct scan_file *file = add_copy(VOLUME_A, generation, /*md5=*/"");
+    file->naming = naming;
+    file->size = naming_is_marker(naming) ? 0 : 10;
 }
 
-/* Passes the current group to the history, under the home key of the version `name`. `earlier` has
- * the records of the earlier index under the home key and the alternate key. */
-static void add(const char *name, const struct version_records *earlier)
+/* Passes the files in `group` to the history, under the home key of the version `name`, and empties
+ * `group`. `earlier` has the records of the earlier index under the home key and the alternate key.
+ */
+static void submit_version(const char *name, const struct version_records *earlier)
 {
     struct version_id id;
     ck_assert(version_id_parse(&id, name));
@@ -75,7 +92,7 @@ static void add(const char *name, const struct version_records *earlier)
     scan_group_clear(&group);
 }
 
-static void end(void)
+static void free_history(void)
 {
     buf_free(&stored);
     resolver_free(history.resolver);
@@ -84,15 +101,15 @@ static void end(void)
 }
 
 /* Finishes the history, compares the stored entries, and frees everything. */
-static void expect(const char *entries)
+static void finish_and_expect(const char *entries)
 {
     ck_assert_int_eq(history_finish(&history, ST_OK), ST_OK);
     ck_assert_str_eq(buf_text(&stored), entries);
-    end();
+    free_history();
 }
 
 /* Decodes a record as the index stores it: "L1 STATE GENERATION NAMING MD5 LOCATION". */
-static struct record record_of(const char *text)
+static struct record decode_record(const char *text)
 {
     struct record record = {0};
     ck_assert_int_eq(record_decode(&record, text, strlen(text), NULL, 0), ST_OK);
@@ -101,65 +118,80 @@ static struct record record_of(const char *text)
 
 START_TEST(the_newest_surviving_version_becomes_current)
 {
-    begin(NULL);
-    file(0, NAMING_LARDER);
-    add("null", NULL);
-    file(7, NAMING_VERSION);
-    add_mark(&group.tombstones, 1, 7);
-    add("7v", NULL);
-    file(6, NAMING_VERSION);
-    add("6v", NULL);
-    file(5, NAMING_MARKER);
-    add("5d", NULL);
-    expect("7v=,tombstone,garbage 5d=marker:5 null=larder:0+ key=version:6");
+    begin_history(SCAN_ALL_VOLUMES);
+    add_scanned_file(/*generation=*/0, NAMING_LARDER);
+    submit_version("null", NO_EARLIER_INDEX);
+
+    add_scanned_file(/*generation=*/7, NAMING_VERSION);
+    add_mark(&group.tombstones, VOLUME_B, /*generation=*/7);
+    submit_version("7v", NO_EARLIER_INDEX);
+
+    add_scanned_file(/*generation=*/6, NAMING_VERSION);
+    submit_version("6v", NO_EARLIER_INDEX);
+
+    add_scanned_file(/*generation=*/5, NAMING_MARKER);
+    submit_version("5d", NO_EARLIER_INDEX);
+
+    /* Version 7 is deleted, so version 6 moves to the object's key, ahead of the null version. */
+    finish_and_expect("7v=,tombstone,garbage 5d=marker:5 null=larder:0+ key=version:6");
 }
 END_TEST
 
 START_TEST(the_tombstone_of_the_key_covers_only_null_versions)
 {
-    begin(NULL);
-    file(9, NAMING_LARDER);
-    add_mark(&group.tombstones, 1, 9);
-    add("null", NULL);
-    file(6, NAMING_VERSION);
-    add("6v", NULL);
-    expect("key=version:6,tombstone,garbage");
+    begin_history(SCAN_ALL_VOLUMES);
+    add_scanned_file(/*generation=*/9, NAMING_LARDER);
+    add_mark(&group.tombstones, VOLUME_B, /*generation=*/9);
+    submit_version("null", NO_EARLIER_INDEX);
+
+    add_scanned_file(/*generation=*/6, NAMING_VERSION);
+    submit_version("6v", NO_EARLIER_INDEX);
+
+    finish_and_expect("key=version:6,tombstone,garbage");
 }
 END_TEST
 
 START_TEST(a_newer_version_deletes_an_unlinked_object)
 {
-    begin(NULL);
-    add_copy(0, 0, "")->unlinked = true;
-    add("null", NULL);
-    file(6, NAMING_VERSION);
-    add("6v", NULL);
-    expect("key=version:6,tombstone,garbage");
+    begin_history(SCAN_ALL_VOLUMES);
+    struct scan_file *file = add_copy(VOLUME_A, /*generation=*/0, /*md5=*/"");
+    file->unlinked = true;
+    submit_version("null", NO_EARLIER_INDEX);
+
+    add_scanned_file(/*generation=*/6, NAMING_VERSION);
+    submit_version("6v", NO_EARLIER_INDEX);
+
+    finish_and_expect("key=version:6,tombstone,garbage");
 }
 END_TEST
 
 START_TEST(a_null_marker_hides_older_versions)
 {
-    begin(NULL);
-    file(3, NAMING_LARDER);
-    file(9, NAMING_NULL_MARKER);
-    add("null", NULL);
-    file(6, NAMING_VERSION);
-    add("6v", NULL);
-    expect("6v=version:6 null=null-marker:9+ key=,garbage");
+    begin_history(SCAN_ALL_VOLUMES);
+    add_scanned_file(/*generation=*/3, NAMING_LARDER);
+    add_scanned_file(/*generation=*/9, NAMING_NULL_MARKER);
+    submit_version("null", NO_EARLIER_INDEX);
+
+    add_scanned_file(/*generation=*/6, NAMING_VERSION);
+    submit_version("6v", NO_EARLIER_INDEX);
+
+    /* The newest version is a delete marker, so the object's key has no files. */
+    finish_and_expect("6v=version:6 null=null-marker:9+ key=,garbage");
 }
 END_TEST
 
 START_TEST(an_unchanged_history_is_not_stored_again)
 {
-    struct record null = record_of("L1 live 3 larder - a:1");
-    struct record current = record_of("L1 live 6 version - a:1");
-    begin(NULL);
-    file(3, NAMING_LARDER);
-    add("null", &(struct version_records){&current, &null});
-    file(6, NAMING_VERSION);
-    add("6v", &(struct version_records){NULL, &current});
-    expect("");
+    struct record null = decode_record("L1 live 3 larder - a:1");
+    struct record current = decode_record("L1 live 6 version - a:1");
+    begin_history(SCAN_ALL_VOLUMES);
+    add_scanned_file(/*generation=*/3, NAMING_LARDER);
+    submit_version("null", &(struct version_records){.home = &current, .alternate = &null});
+
+    add_scanned_file(/*generation=*/6, NAMING_VERSION);
+    submit_version("6v", &(struct version_records){.home = NULL, .alternate = &current});
+
+    finish_and_expect("");
     record_free(&null);
     record_free(&current);
 }
@@ -167,14 +199,18 @@ END_TEST
 
 START_TEST(an_older_version_replaces_a_deleted_one_in_one_commit)
 {
-    struct record older = record_of("L1 live 5 version - a:1");
-    struct record current = record_of("L1 live 6 version - a:1");
-    begin(NULL);
-    add("null", &(struct version_records){&current, NULL});
-    add("6v", &(struct version_records){NULL, &current});
-    file(5, NAMING_VERSION);
-    add("5v", &(struct version_records){&older, &current});
-    expect("6v= 5v=+ key=version:5");
+    struct record older = decode_record("L1 live 5 version - a:1");
+    struct record current = decode_record("L1 live 6 version - a:1");
+    begin_history(SCAN_ALL_VOLUMES);
+    submit_version("null", &(struct version_records){.home = &current, .alternate = NULL});
+
+    submit_version("6v", &(struct version_records){.home = NULL, .alternate = &current});
+
+    add_scanned_file(/*generation=*/5, NAMING_VERSION);
+    submit_version("5v", &(struct version_records){.home = &older, .alternate = &current});
+
+    /* Version 6 has no files any more. Version 5 leaves its home key for the object's key. */
+    finish_and_expect("6v= 5v=+ key=version:5");
     record_free(&older);
     record_free(&current);
 }
@@ -182,14 +218,18 @@ END_TEST
 
 START_TEST(versions_on_an_excluded_volume_are_kept_when_they_move)
 {
-    struct record null = record_of("L1 live 3 larder - b:1");
-    struct record current = record_of("L1 live 6 version - b:1");
-    begin("b:1");
-    add("null", &(struct version_records){&current, &null});
-    file(7, NAMING_VERSION);
-    add("7v", &(struct version_records){NULL, &current});
-    add("6v", &(struct version_records){NULL, &current});
-    expect("6v=version:6 key=version:7");
+    struct record null = decode_record("L1 live 3 larder - b:1");
+    struct record current = decode_record("L1 live 6 version - b:1");
+    begin_history(/*excluded=*/"b:1");
+    submit_version("null", &(struct version_records){.home = &current, .alternate = &null});
+
+    add_scanned_file(/*generation=*/7, NAMING_VERSION);
+    submit_version("7v", &(struct version_records){.home = NULL, .alternate = &current});
+
+    submit_version("6v", &(struct version_records){.home = NULL, .alternate = &current});
+
+    /* Version 6 returns to its home key, although the scan could not see its file. */
+    finish_and_expect("6v=version:6 key=version:7");
     record_free(&null);
     record_free(&current);
 }
@@ -208,159 +248,199 @@ static const struct row {
         const char *key, *files;
         const char *home, *alternate; /* The records in the earlier index. */
     } scan[4];
-    const char *entries; /* See describe_entry(). */
+    /* The expected entries, each as "KEY FLAGS: RECORD;". "reread" means that the key's metadata in
+     * the index may be outdated, "known" that the earlier index has the version, and "linked" that
+     * the next entry is in the same commit. "uncertain" reports a key that is kept although it may
+     * be old. */
+    const char *entries;
     unsigned lost;       /* The number of lost sidecars and settings that matter. */
     bool has_index;      /* There is an earlier index. */
     bool has_exclusions; /* The scan skips the volume b:1. */
 } rows[] = {
-    {"a later null version stays current",
-     .scan = {{"/b/k", .files = "7 A a"}, {"6v", .files = "6 B version a"}},
+    {.name = "a later null version stays current",
+     .scan = {{.key = "/b/k", .files = "7 A a"}, {.key = "6v", .files = "6 B version a"}},
      .entries = "6v: live 6 B version a; /b/k: live 7 A a;"},
-    {"a delete marker hides all versions",
-     .scan = {{"/b/k", .files = "0 A a"},
-              {"7d", .files = "7 marker a"},
-              {"6v", .files = "6 B version a"}},
+    {.name = "a delete marker hides all versions",
+     .scan = {{.key = "/b/k", .files = "0 A a"},
+              {.key = "7d", .files = "7 marker a"},
+              {.key = "6v", .files = "6 B version a"}},
      .entries = "7d: live 7 E marker a; 6v: live 6 B version a; null reread linked: live 0 A a; "
                 "/b/k: absent;"},
-    {"a sidecar never becomes current",
-     .scan = {{"6s", .files = "9 A a"}, {"6v", .files = "6 B version a"}},
+    {.name = "a sidecar never becomes current",
+     .scan = {{.key = "6s", .files = "9 A a"}, {.key = "6v", .files = "6 B version a"}},
      .entries = "6s: live 9 A a; /b/k reread: live 6 B version a;"},
-    {"a lost version stays current",
-     .scan = {{"6v", .files = "needed 6 A version a"}, {"5v", .files = "5 B version a"}},
+    {.name = "a lost version stays current",
+     .scan = {{.key = "6v", .files = "needed 6 A version a"},
+              {.key = "5v", .files = "5 B version a"}},
      .entries = "5v: live 5 B version a; /b/k reread: live 6 A version a, missing a, suspect;"},
-    {"fragments move with their manifest", .scan = {{"6v", .files = "6 A version a1 b2"}},
+    {.name = "fragments move with their manifest",
+     .scan = {{.key = "6v", .files = "6 A version a1 b2"}},
      .entries = "/b/k reread: live 6 A version a1 b2, few;"},
-    {"a version takes only its own garbage along",
-     .scan = {{"/b/k", .files = "3 a expected=8388608, 3 b size=0, 2 b, tombstone 2 a"},
-              {"7d", .files = "7 marker a"}},
+    {.name = "a version takes only its own garbage along",
+     .scan = {{.key = "/b/k", .files = "3 a expected=8388608, 3 b size=0, 2 b, tombstone 2 a"},
+              {.key = "7d", .files = "7 marker a"}},
      .entries = "7d: live 7 E marker a; null reread linked: live 3 a, md5-pending=1000, garbage 3 "
                 "b; /b/k: deleted, tombstone 2, garbage 2 b, holder a;"},
-    {"a version leaves no repair behind",
-     .scan = {{"/b/k", .files = "needed 3 A a1"}, {"7d", .files = "7 marker a"}},
+    {.name = "a version leaves no repair behind",
+     .scan = {{.key = "/b/k", .files = "needed 3 A a1"}, {.key = "7d", .files = "7 marker a"}},
      .entries = "7d: live 7 E marker a; null reread linked: live 3 A a1, missing a1, few, suspect; "
                 "/b/k: absent;"},
-    {"each object has its own newest version",
-     .scan = {{"/admin/s3/h/b/a\1fffffffffffffff8v", .files = "7 A version a"},
-              {"6v", .files = "6 B version a"}},
+    {.name = "each object has its own newest version",
+     .scan = {{.key = "/admin/s3/h/b/a\1fffffffffffffff8v", .files = "7 A version a"},
+              {.key = "6v", .files = "6 B version a"}},
      .entries = "/b/a reread: live 7 A version a; /b/k reread: live 6 B version a;"},
 
-    {"a version's lost sidecar counts",
-     .scan = {{"6s", .files = "quarantined 9 a"}, {"6v", .files = "6 A version a"}}, .lost = 1,
+    /* Lost sidecars and settings. */
+    {.name = "a version's lost sidecar counts",
+     .scan = {{.key = "6s", .files = "quarantined 9 a"}, {.key = "6v", .files = "6 A version a"}},
+     .lost = 1,
      .entries = "6s: live 9 a, missing a, suspect; /b/k reread: live 6 A version a;"},
-    {"a deleted version's lost sidecar is deleted",
-     .scan = {{"6s", .files = "quarantined 9 a"}, {"5v", .files = "5 A version a"}},
+    {.name = "a deleted version's lost sidecar is deleted",
+     .scan = {{.key = "6s", .files = "quarantined 9 a"}, {.key = "5v", .files = "5 A version a"}},
      .entries = "6s: deleted, tombstone 9, garbage 9 a; /b/k reread: live 5 A version a;"},
-    {"a sidecar is not taken for a version",
-     .scan = {{"6s", .files = "quarantined 9 a"}, {"5s", .files = "6 A a"}},
+    {.name = "a sidecar is not taken for a version",
+     .scan = {{.key = "6s", .files = "quarantined 9 a"}, {.key = "5s", .files = "6 A a"}},
      .entries = "6s: deleted, tombstone 9, garbage 9 a; 5s: live 6 A a;"},
-    {"a noncurrent null version's lost sidecar counts",
-     .scan = {{"/b/k", .files = "3 A a"},
-              {"6v", .files = "6 B version a"},
-              {"3s", .files = "quarantined 9 a"}},
+    {.name = "a noncurrent null version's lost sidecar counts",
+     .scan = {{.key = "/b/k", .files = "3 A a"},
+              {.key = "6v", .files = "6 B version a"},
+              {.key = "3s", .files = "quarantined 9 a"}},
      .lost = 1,
      .entries = "3s: live 9 a, missing a, suspect; null reread linked: live 3 A a; /b/k reread: "
                 "live 6 B version a;"},
-    {"a sidecar was quarantined before the object existed",
-     .scan = {{"/b/k", .files = "0 A a"}, {"0s", .files = "quarantined 9 a modified=999"}},
+    {.name = "a sidecar was quarantined before the object existed",
+     .scan = {{.key = "/b/k", .files = "0 A a"},
+              {.key = "0s", .files = "quarantined 9 a modified=999"}},
      .entries = "0s: absent; /b/k: live 0 A a;"},
-    {"a sidecar was quarantined at the object's earliest time",
-     .scan = {{"/b/k", .files = "0 A a new created=1000, 0 A b new"},
-              {"0s", .files = "quarantined 9 a"}},
-     .lost = 1, .entries = "0s: live 9 a, missing a, suspect; /b/k: live 0 A a b;"},
-    {"a sidecar was quarantined before the object was moved",
-     .scan = {{"/b/k", .files = "0 A a created=2000"}, {"0s", .files = "quarantined 9 a"}},
-     .lost = 1, .entries = "0s: live 9 a, missing a, suspect; /b/k: live 0 A a;"},
-    {"a sidecar was quarantined at an unknown time",
-     .scan = {{"/b/k", .files = "0 A a"}, {"0s", .files = "quarantined 9 a modified=0"}}, .lost = 1,
+    {.name = "a sidecar was quarantined at the object's earliest time",
+     .scan = {{.key = "/b/k", .files = "0 A a new created=1000, 0 A b new"},
+              {.key = "0s", .files = "quarantined 9 a"}},
+     .lost = 1,
+     .entries = "0s: live 9 a, missing a, suspect; /b/k: live 0 A a b;"},
+    {.name = "a sidecar was quarantined before the object was moved",
+     .scan = {{.key = "/b/k", .files = "0 A a created=2000"},
+              {.key = "0s", .files = "quarantined 9 a"}},
+     .lost = 1,
      .entries = "0s: live 9 a, missing a, suspect; /b/k: live 0 A a;"},
-    {"only generation 0 has earlier sidecars",
-     .scan = {{"/b/k", .files = "3 A a, 0 B b"}, {"3s", .files = "quarantined 9 a modified=999"}},
-     .lost = 1, .entries = "3s: live 9 a, missing a, suspect; /b/k: live 3 A a, garbage 0 b;"},
-    {"lost settings count", .scan = {{B_SETTINGS, .files = "quarantined 9 a"}}, .lost = 1,
+    {.name = "a sidecar was quarantined at an unknown time",
+     .scan = {{.key = "/b/k", .files = "0 A a"},
+              {.key = "0s", .files = "quarantined 9 a modified=0"}},
+     .lost = 1,
+     .entries = "0s: live 9 a, missing a, suspect; /b/k: live 0 A a;"},
+    {.name = "only generation 0 has earlier sidecars",
+     .scan = {{.key = "/b/k", .files = "3 A a, 0 B b"},
+              {.key = "3s", .files = "quarantined 9 a modified=999"}},
+     .lost = 1,
+     .entries = "3s: live 9 a, missing a, suspect; /b/k: live 3 A a, garbage 0 b;"},
+    {.name = "lost settings count",
+     .scan = {{.key = B_SETTINGS, .files = "quarantined 9 a"}},
+     .lost = 1,
      .entries = "/admin/s3/c/b: live 9 a, missing a, suspect;"},
 
-    {"a moved object keeps its metadata",
-     .scan = {{"/b/k", .files = "5 A b", .home = "live 5 A a"}}, .has_index = true,
+    /* Reconciliations. */
+    {.name = "a moved object keeps its metadata",
+     .scan = {{.key = "/b/k", .files = "5 A b", .home = "live 5 A a"}},
+     .has_index = true,
      .entries = "/b/k known: live 5 A b;"},
-    {"another generation has other metadata",
-     .scan = {{"/b/k", .files = "6 A a", .home = "live 5 A a"}}, .has_index = true,
+    {.name = "another generation has other metadata",
+     .scan = {{.key = "/b/k", .files = "6 A a", .home = "live 5 A a"}},
+     .has_index = true,
      .entries = "/b/k: live 6 A a;"},
-    {"other content has other metadata", .scan = {{"/b/k", .files = "0 B a", .home = "live 0 A a"}},
-     .has_index = true, .entries = "/b/k: live 0 B a;"},
-    {"the same content may have new headers",
-     .scan = {{"/b/k", .files = "0 A a new", .home = "live 0 A a"}}, .has_index = true,
+    {.name = "other content has other metadata",
+     .scan = {{.key = "/b/k", .files = "0 B a", .home = "live 0 A a"}},
+     .has_index = true,
+     .entries = "/b/k: live 0 B a;"},
+    {.name = "the same content may have new headers",
+     .scan = {{.key = "/b/k", .files = "0 A a new", .home = "live 0 A a"}},
+     .has_index = true,
      .entries = "/b/k reread: live 0 A a;"},
-    {"a displaced null version keeps its metadata",
-     .scan = {{"/b/k", .files = "3 A a", .home = "live 3 A a"},
-              {"7d", .files = "7 marker a", .alternate = "live 3 A a"}},
+    {.name = "a displaced null version keeps its metadata",
+     .scan = {{.key = "/b/k", .files = "3 A a", .home = "live 3 A a"},
+              {.key = "7d", .files = "7 marker a", .alternate = "live 3 A a"}},
      .has_index = true,
      .entries = "7d: live 7 E marker a; null reread known linked: live 3 A a; /b/k known: absent;"},
-    {"a marker deletes an unlinked object",
-     .scan = {{"/b/k", .files = "3 A a", .home = "unlinked 3 A a"},
-              {"7d", .files = "7 marker a", .alternate = "unlinked 3 A a"}},
+    {.name = "a marker deletes an unlinked object",
+     .scan = {{.key = "/b/k", .files = "3 A a", .home = "unlinked 3 A a"},
+              {.key = "7d", .files = "7 marker a", .alternate = "unlinked 3 A a"}},
      .has_index = true,
      .entries = "7d: live 7 E marker a; /b/k reread known: deleted, tombstone 3, garbage 3 a;"},
-    {"a marker displaces the current version",
-     .scan = {{"7d", .files = "7 marker a", .alternate = "live 6 A version a"},
-              {"6v", .files = "6 A version a", .alternate = "live 6 A version a"}},
+    {.name = "a marker displaces the current version",
+     .scan = {{.key = "7d", .files = "7 marker a", .alternate = "live 6 A version a"},
+              {.key = "6v", .files = "6 A version a", .alternate = "live 6 A version a"}},
      .has_index = true,
      .entries = "7d: live 7 E marker a; 6v known: live 6 A version a; /b/k: absent;"},
-    {"the null version becomes current again",
-     .scan = {{"/b/k", .files = "3 A a", .alternate = "live 3 A a"},
-              {"7d", .home = "live 7 E marker a"}},
+    {.name = "the null version becomes current again",
+     .scan = {{.key = "/b/k", .files = "3 A a", .alternate = "live 3 A a"},
+              {.key = "7d", .home = "live 7 E marker a"}},
      .has_index = true,
      .entries = "7d: absent; null linked: absent; /b/k reread known: live 3 A a;"},
-    {"a noncurrent null version has moved",
-     .scan = {{"/b/k", .files = "3 A b", .alternate = "live 3 A a"},
-              {"7d", .files = "7 marker a", .home = "live 7 E marker a"}},
-     .has_index = true, .entries = "null known linked: live 3 A b; /b/k known: absent;"},
-    {"the current version has moved",
-     .scan = {{"6v", .files = "6 A version b", .alternate = "live 6 A version a"}},
-     .has_index = true, .entries = "/b/k known: live 6 A version b;"},
-    {"an interruption has left a version under two keys",
-     .scan = {{"6v", .files = "6 A version a", .home = "live 6 A version a",
+    {.name = "a noncurrent null version has moved",
+     .scan = {{.key = "/b/k", .files = "3 A b", .alternate = "live 3 A a"},
+              {.key = "7d", .files = "7 marker a", .home = "live 7 E marker a"}},
+     .has_index = true,
+     .entries = "null known linked: live 3 A b; /b/k known: absent;"},
+    {.name = "the current version has moved",
+     .scan = {{.key = "6v", .files = "6 A version b", .alternate = "live 6 A version a"}},
+     .has_index = true,
+     .entries = "/b/k known: live 6 A version b;"},
+    {.name = "an interruption has left a version under two keys",
+     .scan = {{.key = "6v",
+               .files = "6 A version a",
+               .home = "live 6 A version a",
                .alternate = "live 6 A version a"}},
-     .has_index = true, .entries = "6v linked: absent; /b/k known: live 6 A version a;"},
-    {"an acknowledged loss moves with its version",
-     .scan = {{"6v", .home = "live 6 A version a, missing a, suspect, acknowledged"}},
+     .has_index = true,
+     .entries = "6v linked: absent; /b/k known: live 6 A version a;"},
+    {.name = "an acknowledged loss moves with its version",
+     .scan = {{.key = "6v", .home = "live 6 A version a, missing a, suspect, acknowledged"}},
      .has_index = true,
      .entries = "6v linked: absent; /b/k reread known: live 6 A version a, missing a, suspect, "
                 "acknowledged;"},
-    {"the time of a loss moves with its version",
-     .scan = {{"6v", .home = "live 6 A version a, missing a, suspect, since=5"}}, .has_index = true,
+    {.name = "the time of a loss moves with its version",
+     .scan = {{.key = "6v", .home = "live 6 A version a, missing a, suspect, since=5"}},
+     .has_index = true,
      .entries = "6v linked: absent; /b/k reread known: live 6 A version a, missing a, suspect, "
                 "since=5;"},
-    {"the index remembers a deleted null version",
-     .scan = {{"/b/k", .files = "3 B a", .home = "live 6 A version a, tombstone 3, garbage 3 a"},
-              {"6v", .files = "6 A version a", .alternate = "live 6 A version a"}},
-     .has_index = true, .entries = "/b/k known: live 6 A version a, tombstone 3, garbage 3 a;"},
-    {"a skipped volume may still have a tombstone",
-     .scan = {{"/b/k", .home = "deleted, tombstone 3, holder b"},
-              {"/b/l", .home = "deleted, tombstone 3, maybe b"}},
-     .has_index = true, .has_exclusions = true,
+    {.name = "the index remembers a deleted null version",
+     .scan = {{.key = "/b/k",
+               .files = "3 B a",
+               .home = "live 6 A version a, tombstone 3, garbage 3 a"},
+              {.key = "6v", .files = "6 A version a", .alternate = "live 6 A version a"}},
+     .has_index = true,
+     .entries = "/b/k known: live 6 A version a, tombstone 3, garbage 3 a;"},
+    {.name = "a skipped volume may still have a tombstone",
+     .scan = {{.key = "/b/k", .home = "deleted, tombstone 3, holder b"},
+              {.key = "/b/l", .home = "deleted, tombstone 3, maybe b"}},
+     .has_index = true,
+     .has_exclusions = true,
      .entries = "/b/k: deleted, tombstone 3, garbage 3 b, maybe b; /b/l: deleted, tombstone 3, "
                 "garbage 3 b, maybe b;"},
-    {"a key in doubt is stored if a file was spared",
-     .scan = {{"/b/k", .home = "live 5 A b, garbage 7 b"}, {"/b/l", .home = "live 5 A b"}},
-     .has_index = true, .has_exclusions = true, .entries = "/b/k known: live 5 A b;"},
-    {"an object that may be old is reported",
-     .scan = {{"/b/k", .files = "3 B a", .home = "live 5 A a"}}, .has_index = true,
+    {.name = "a key in doubt is stored if a file was spared",
+     .scan = {{.key = "/b/k", .home = "live 5 A b, garbage 7 b"},
+              {.key = "/b/l", .home = "live 5 A b"}},
+     .has_index = true,
+     .has_exclusions = true,
+     .entries = "/b/k known: live 5 A b;"},
+    {.name = "an object that may be old is reported",
+     .scan = {{.key = "/b/k", .files = "3 B a", .home = "live 5 A a"}},
+     .has_index = true,
      .entries = "uncertain; /b/k: live 3 B a;"},
-    {"a leftover sidecar is deleted",
-     .scan = {{"6s", .files = "0 A a", .home = "deleted, tombstone 0"}}, .has_index = true,
+    {.name = "a leftover sidecar is deleted",
+     .scan = {{.key = "6s", .files = "0 A a", .home = "deleted, tombstone 0"}},
+     .has_index = true,
      .entries = "6s: deleted, tombstone 0, garbage 0 a;"},
-    {"a doubtful sidecar stays with its object",
-     .scan = {{"/b/k", .files = "6 A a", .home = "live 6 A a"},
-              {"6s", .files = "0 A a", .home = "deleted, tombstone 0"}},
-     .has_index = true, .entries = "uncertain; 6s: live 0 A a;"},
-    {"a doubtful sidecar's version may be on a skipped volume",
-     .scan = {{"6s", .files = "0 A a created=99000", .home = "deleted, tombstone 0"}},
-     .has_index = true, .has_exclusions = true, .entries = "uncertain; 6s: live 0 A a;"},
+    {.name = "a doubtful sidecar stays with its object",
+     .scan = {{.key = "/b/k", .files = "6 A a", .home = "live 6 A a"},
+              {.key = "6s", .files = "0 A a", .home = "deleted, tombstone 0"}},
+     .has_index = true,
+     .entries = "uncertain; 6s: live 0 A a;"},
+    {.name = "a doubtful sidecar's version may be on a skipped volume",
+     .scan = {{.key = "6s", .files = "0 A a created=99000", .home = "deleted, tombstone 0"}},
+     .has_index = true,
+     .has_exclusions = true,
+     .entries = "uncertain; 6s: live 0 A a;"},
 };
 
-/* Describes an entry as "KEY FLAGS: RECORD;". "reread" means that the key's metadata in the index
- * may be outdated, "known" that the earlier index has the version, and "linked" that the next entry
- * is in the same commit. */
+/* Describes an entry in the notation of `entries`. */
 static enum status describe_entry(void *arg UNUSED, const struct history_entry *entry)
 {
     struct key key;
@@ -370,8 +450,13 @@ static enum status describe_entry(void *arg UNUSED, const struct history_entry *
         buf_addf(&stored, " %" PRIu64 "s", id.generation);
     else
         buf_addf(&stored, " %s", id.kind ? version_id_text(id, text) : key.bytes);
-    buf_addf(&stored, "%s%s%s: ", entry->reread ? " reread" : "", entry->is_known ? " known" : "",
-             entry->more ? " linked" : "");
+    if (entry->reread)
+        buf_adds(&stored, " reread");
+    if (entry->is_known)
+        buf_adds(&stored, " known");
+    if (entry->more)
+        buf_adds(&stored, " linked");
+    buf_adds(&stored, ": ");
     describe_record(&stored, entry->record);
     buf_addc(&stored, ';');
     return ST_OK;
@@ -385,8 +470,8 @@ static void describe_uncertain(void *arg UNUSED, const struct key *key UNUSED)
 
 START_TEST(scans_give_their_entries)
 {
-    for (const struct row *row = rows; row < rows + COUNT(rows); row++) {
-        begin(row->has_exclusions ? "b:1" : NULL);
+    FOR_EACH (row, rows) {
+        begin_history(row->has_exclusions ? "b:1" : NULL);
         history.store = describe_entry;
         history.report_uncertain = describe_uncertain;
         history.has_exclusions = row->has_exclusions;
@@ -394,8 +479,9 @@ START_TEST(scans_give_their_entries)
         for (size_t i = 0; row->scan[i].key; i++) {
             SCOPED_RECORD home = record_from(row->scan[i].home);
             SCOPED_RECORD alternate = record_from(row->scan[i].alternate);
-            const struct version_records earlier = {home.state ? &home : NULL,
-                                                    alternate.state ? &alternate : NULL};
+            const struct version_records earlier = {.home = home.state ? &home : NULL,
+                                                    .alternate =
+                                                        alternate.state ? &alternate : NULL};
             scan_group_clear(&group);
             group.key = key_of(row->scan[i].key);
             add_files(&group, row->scan[i].files);
@@ -403,12 +489,16 @@ START_TEST(scans_give_their_entries)
         }
 
         OK(history_finish(&history, ST_OK));
-        compare_row(row->name, buf_text(&stored) + (stored.len > 0), row->entries);
+
+        const char *description = buf_text(&stored);
+        if (description[0] == ' ')
+            description++;
+        compare_row(row->name, description, row->entries);
         ck_assert_msg(history.lost_count == row->lost, "%s: wrong number of losses", row->name);
-        end();
+        free_history();
     }
 
-    ck_assert_uint_eq(wrong_rows, 0);
+    ck_assert_uint_eq(wrong_rows, 0); /* compare_row() has printed and counted them. */
 }
 END_TEST
 
@@ -423,7 +513,7 @@ int main(void)
                                   versions_on_an_excluded_volume_are_kept_when_they_move,
                                   scans_give_their_entries,
                                   NULL};
-    Suite *suite = suite_create("tool/history");
+    Suite *suite = suite_create("tool_history");
     (void)suite_case(suite, "history", tests);
     return suite_run(suite);
 }

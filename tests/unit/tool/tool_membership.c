@@ -17,6 +17,11 @@ static unsigned random_below(unsigned limit)
     return (unsigned)rand_r(&seed) % limit;
 }
 
+static bool random_bool(void)
+{
+    return random_below(2) == 1;
+}
+
 static void random_id(char id[IDENTITY_SIZE + 1])
 {
     for (size_t i = 0; i < IDENTITY_SIZE; i++)
@@ -40,98 +45,144 @@ static void random_volumes(struct member_volumes *volumes)
         (void)snprintf(name, sizeof name, "store%u:3001", count);
         (void)snprintf(address, sizeof address, "[fd00::%u]:%u", 1 + random_below(9),
                        3000 + random_below(99));
-        struct member_volume *volume = member_volumes_add(volumes, name, address, random_below(2));
+        bool is_lost = random_bool();
+        struct member_volume *volume = member_volumes_add(volumes, name, address, is_lost);
         ck_assert_ptr_nonnull(volume);
-        volume->removed = volume->lost && random_below(2);
+        volume->removed = volume->lost && random_bool();
     }
 }
 
-static void assert_same_volumes(const struct member_volumes *a, const struct member_volumes *b)
+static void assert_same_volumes(const struct member_volumes *written,
+                                const struct member_volumes *parsed)
 {
-    ck_assert_uint_eq(a->count, b->count);
-    for (size_t i = 0; i < a->count; i++)
-        ck_assert(!strcmp(a->items[i].name, b->items[i].name) &&
-                  !strcmp(a->items[i].address, b->items[i].address) &&
-                  a->items[i].lost == b->items[i].lost &&
-                  a->items[i].removed == b->items[i].removed);
+    ck_assert_uint_eq(written->count, parsed->count);
+    for (size_t i = 0; i < written->count; i++) {
+        ck_assert_str_eq(written->items[i].name, parsed->items[i].name);
+        ck_assert_str_eq(written->items[i].address, parsed->items[i].address);
+        ck_assert(written->items[i].lost == parsed->items[i].lost);
+        ck_assert(written->items[i].removed == parsed->items[i].removed);
+    }
 }
 
 static struct membership *random_record(void)
 {
-    struct membership *m = calloc(1, sizeof *m);
-    ck_assert_ptr_nonnull(m);
-    bool *flags[] = {
-        &m->joined,       &m->fixed_replicas, &m->secured,         &m->tls,
-        &m->tls_declined, &m->needs_rebuild,  &m->needs_rebalance, &m->secrets_have_token};
-    for (size_t i = 0; i < sizeof flags / sizeof *flags; i++)
-        *flags[i] = random_below(2);
-    random_id(m->store);
-    random_id(m->machine);
-    random_text(m->host);
-    random_text(m->secrets_at);
-    random_id(m->revoked.hex);
-    random_volumes(&m->volumes);
-    m->revision = (uint64_t)random_below(1000000) << 24;
-    m->replicas = 1 + random_below(PLACEMENT_BEST_MAX);
-    m->next_slot = random_below(1000);
-    m->disk_count = 1 + random_below(DISKS_MAX);
+    struct membership *record = calloc(1, sizeof *record);
+    ck_assert_ptr_nonnull(record);
+    record->joined = random_bool();
+    record->fixed_replicas = random_bool();
+    record->secured = random_bool();
+    record->tls = random_bool();
+    record->tls_declined = random_bool();
+    record->needs_rebuild = random_bool();
+    record->needs_rebalance = random_bool();
+    record->secrets_have_token = random_bool();
+
+    random_id(record->store);
+    random_id(record->machine);
+    random_text(record->host);
+    random_text(record->secrets_at);
+    random_id(record->revoked.hex);
+    random_volumes(&record->volumes);
+    record->revision = (uint64_t)random_below(1000000) << 24;
+    record->replicas = 1 + random_below(PLACEMENT_BEST_MAX);
+    record->next_slot = random_below(1000);
+    record->disk_count = 1 + random_below(DISKS_MAX);
     for (size_t i = 0; i < SETTINGS; i++)
-        random_text(m->settings[i]);
-    for (struct disk *disk = m->disks; disk < m->disks + m->disk_count; disk++) {
+        random_text(record->settings[i]);
+    for (struct disk *disk = record->disks; disk < record->disks + record->disk_count; disk++) {
         *disk = (struct disk){.slot = random_below(1000),
-                              .initialized = random_below(2),
-                              .replaces = random_below(2),
+                              .initialized = random_bool(),
+                              .replaces = random_bool(),
                               .fd = -1};
         random_id(disk->id);
         random_text(disk->path);
         random_text(disk->name);
     }
-    m->disks[random_below((unsigned)m->disk_count)].has_index = !m->joined;
-    return m;
+
+    /* Only the machine that has not joined another gets a disk with the index. */
+    unsigned index_disk = random_below((unsigned)record->disk_count);
+    record->disks[index_disk].has_index = !record->joined;
+    return record;
 }
 
-static void assert_same_record(const struct membership *a, const struct membership *b)
+static void assert_same_record(const struct membership *written, const struct membership *parsed)
 {
-    ck_assert(!strcmp(a->store, b->store) && !strcmp(a->machine, b->machine) &&
-              !strcmp(a->host, b->host));
-    ck_assert(a->revision == b->revision && a->replicas == b->replicas &&
-              a->next_slot == b->next_slot && a->disk_count == b->disk_count);
-    ck_assert(a->joined == b->joined && a->fixed_replicas == b->fixed_replicas &&
-              a->secured == b->secured && a->tls == b->tls && a->tls_declined == b->tls_declined &&
-              a->needs_rebuild == b->needs_rebuild && a->needs_rebalance == b->needs_rebalance);
-    ck_assert(!strcmp(a->secrets_at, b->secrets_at) && !strcmp(a->revoked.hex, b->revoked.hex) &&
-              a->secrets_have_token == b->secrets_have_token);
+    ck_assert_str_eq(written->store, parsed->store);
+    ck_assert_str_eq(written->machine, parsed->machine);
+    ck_assert_str_eq(written->host, parsed->host);
+    ck_assert(written->revision == parsed->revision);
+    ck_assert(written->replicas == parsed->replicas);
+    ck_assert(written->next_slot == parsed->next_slot);
+    ck_assert(written->disk_count == parsed->disk_count);
+    ck_assert(written->joined == parsed->joined);
+    ck_assert(written->fixed_replicas == parsed->fixed_replicas);
+    ck_assert(written->secured == parsed->secured);
+    ck_assert(written->tls == parsed->tls);
+    ck_assert(written->tls_declined == parsed->tls_declined);
+    ck_assert(written->needs_rebuild == parsed->needs_rebuild);
+    ck_assert(written->needs_rebalance == parsed->needs_rebalance);
+    ck_assert_str_eq(written->secrets_at, parsed->secrets_at);
+    ck_assert_str_eq(written->revoked.hex, parsed->revoked.hex);
+    ck_assert(written->secrets_have_token == parsed->secrets_have_token);
     for (size_t i = 0; i < SETTINGS; i++)
-        ck_assert_str_eq(a->settings[i], b->settings[i]);
-    for (size_t i = 0; i < a->disk_count; i++) {
-        const struct disk *x = &a->disks[i], *y = &b->disks[i];
-        ck_assert(!strcmp(x->id, y->id) && !strcmp(x->path, y->path) && !strcmp(x->name, y->name));
-        ck_assert(x->slot == y->slot && x->has_index == y->has_index &&
-                  x->initialized == y->initialized && x->replaces == y->replaces && x->fd == y->fd);
+        ck_assert_str_eq(written->settings[i], parsed->settings[i]);
+    for (size_t i = 0; i < written->disk_count; i++) {
+        const struct disk *written_disk = &written->disks[i];
+        const struct disk *parsed_disk = &parsed->disks[i];
+        ck_assert_str_eq(written_disk->id, parsed_disk->id);
+        ck_assert_str_eq(written_disk->path, parsed_disk->path);
+        ck_assert_str_eq(written_disk->name, parsed_disk->name);
+        ck_assert(written_disk->slot == parsed_disk->slot);
+        ck_assert(written_disk->has_index == parsed_disk->has_index);
+        ck_assert(written_disk->initialized == parsed_disk->initialized);
+        ck_assert(written_disk->replaces == parsed_disk->replaces);
+        ck_assert(written_disk->fd == parsed_disk->fd);
     }
-    assert_same_volumes(&a->volumes, &b->volumes);
+    assert_same_volumes(&written->volumes, &parsed->volumes);
 }
 
-START_TEST(records_survive_and_truncated_ones_are_refused)
+/* Returns a length that cuts off more than the text's last character. */
+static size_t random_truncated_len(const struct buf *text)
+{
+    return random_below((unsigned)text->len - 1);
+}
+
+/* Each disk has a copy of the record, which also names that disk. */
+START_TEST(a_record_is_read_back_as_it_was_written)
 {
     for (int round = 0; round < ROUNDS; round++) {
-        char self[IDENTITY_SIZE + 1];
-        const char *why;
-        struct buf text = BUF_INIT;
         struct membership *record = random_record();
+        SCOPED_BUF text = BUF_INIT;
         membership_format(record, record->disks[0].id, &text);
 
-        struct membership *parsed = membership_parse(text.data, text.len, self, &why);
-        ck_assert_msg(parsed, "%s", why);
-        ck_assert_str_eq(self, record->disks[0].id);
-        assert_same_record(record, parsed);
+        char disk_id[IDENTITY_SIZE + 1];
+        const char *why;
+        struct membership *parsed = membership_parse(text.data, text.len, disk_id, &why);
 
-        ck_assert_ptr_null(
-            membership_parse(text.data, random_below((unsigned)text.len - 1), self, &why));
-        ck_assert_str_eq(why, "it is corrupt");
+        ck_assert_msg(parsed, "%s", why);
+        ck_assert_str_eq(disk_id, record->disks[0].id);
+        assert_same_record(record, parsed);
         membership_free(record);
         membership_free(parsed);
-        buf_free(&text);
+    }
+}
+END_TEST
+
+START_TEST(a_truncated_record_is_refused)
+{
+    for (int round = 0; round < ROUNDS; round++) {
+        struct membership *record = random_record();
+        SCOPED_BUF text = BUF_INIT;
+        membership_format(record, record->disks[0].id, &text);
+
+        char disk_id[IDENTITY_SIZE + 1];
+        const char *why;
+        struct membership *parsed =
+            membership_parse(text.data, random_truncated_len(&text), disk_id, &why);
+
+        ck_assert_ptr_null(parsed);
+        ck_assert_str_eq(why, "it is corrupt");
+        membership_free(record);
     }
 }
 END_TEST
@@ -140,13 +191,13 @@ static void random_token(struct token *token)
 {
     char text[64];
     *token = (struct token){.master = "store1:3000",
-                            .tls = random_below(2),
-                            .minio_root = random_below(2),
-                            .minio_options = random_below(2),
-                            .minio_openid = random_below(2),
-                            .minio_openid_full = random_below(2),
+                            .tls = random_bool(),
+                            .minio_root = random_bool(),
+                            .minio_options = random_bool(),
+                            .minio_openid = random_bool(),
+                            .minio_openid_full = random_bool(),
                             .replicas = 1 + random_below(PLACEMENT_BEST_MAX),
-                            .fixed_replicas = random_below(2)};
+                            .fixed_replicas = random_bool()};
     random_id(token->store);
     random_volumes(&token->volumes);
     for (unsigned count = 1 + random_below(100); count; count--)
@@ -157,39 +208,74 @@ static void random_token(struct token *token)
     buf_adds(&token->ca_key, text);
 }
 
-START_TEST(tokens_survive_and_truncated_ones_are_refused)
+START_TEST(a_token_is_read_back_as_it_was_written)
 {
     for (int round = 0; round < ROUNDS; round++) {
-        struct token token, parsed = {0};
-        struct buf text = BUF_INIT;
+        struct token token;
         random_token(&token);
+        SCOPED_BUF text = BUF_INIT;
         token_format(&token, &text);
-        ck_assert_pstr_eq(token_parse(&parsed, text.data, text.len), NULL);
-        ck_assert(!strcmp(token.store, parsed.store) && !strcmp(token.master, parsed.master));
-        ck_assert(token.tls == parsed.tls && token.replicas == parsed.replicas &&
-                  token.fixed_replicas == parsed.fixed_replicas);
-        ck_assert(token.minio_root == parsed.minio_root &&
-                  token.minio_options == parsed.minio_options &&
-                  token.minio_openid == parsed.minio_openid &&
-                  token.minio_openid_full == parsed.minio_openid_full);
-        ck_assert(buf_equal(&token.secret, &parsed.secret) && buf_equal(&token.ca, &parsed.ca) &&
-                  buf_equal(&token.ca_key, &parsed.ca_key));
+
+        struct token parsed = {0};
+        const char *refusal = token_parse(&parsed, text.data, text.len);
+
+        ck_assert_pstr_eq(refusal, NULL);
+        ck_assert_str_eq(token.store, parsed.store);
+        ck_assert_str_eq(token.master, parsed.master);
+        ck_assert(token.tls == parsed.tls);
+        ck_assert(token.replicas == parsed.replicas);
+        ck_assert(token.fixed_replicas == parsed.fixed_replicas);
+        ck_assert(token.minio_root == parsed.minio_root);
+        ck_assert(token.minio_options == parsed.minio_options);
+        ck_assert(token.minio_openid == parsed.minio_openid);
+        ck_assert(token.minio_openid_full == parsed.minio_openid_full);
+        ck_assert(buf_equal(&token.secret, &parsed.secret));
+        ck_assert(buf_equal(&token.ca, &parsed.ca));
+        ck_assert(buf_equal(&token.ca_key, &parsed.ca_key));
         assert_same_volumes(&token.volumes, &parsed.volumes);
         token_free(&parsed);
-        ck_assert_ptr_nonnull(
-            token_parse(&parsed, text.data, random_below((unsigned)text.len - 1)));
-        token_free(&parsed);
+        token_free(&token);
+    }
+}
+END_TEST
 
-        /* The token is also found between other lines of output. */
-        SCOPED_BUF noisy = BUF_INIT;
+START_TEST(a_truncated_token_is_refused)
+{
+    for (int round = 0; round < ROUNDS; round++) {
+        struct token token;
+        random_token(&token);
+        SCOPED_BUF text = BUF_INIT;
+        token_format(&token, &text);
+
+        struct token parsed = {0};
+        const char *refusal = token_parse(&parsed, text.data, random_truncated_len(&text));
+
+        ck_assert_ptr_nonnull(refusal);
+        token_free(&parsed);
+        token_free(&token);
+    }
+}
+END_TEST
+
+START_TEST(a_token_is_found_between_other_lines_of_output)
+{
+    for (int round = 0; round < ROUNDS; round++) {
+        struct token token;
+        random_token(&token);
+        SCOPED_BUF text = BUF_INIT;
+        token_format(&token, &text);
         char greeting[DISK_PATH_SIZE];
         random_text(greeting);
-        buf_addf(&noisy, "Hello %s\n%slogout\n", greeting, buf_text(&text));
-        ck_assert_pstr_eq(token_parse(&parsed, noisy.data, noisy.len), NULL);
+        SCOPED_BUF output = BUF_INIT;
+        buf_addf(&output, "Hello %s\n%slogout\n", greeting, buf_text(&text));
+
+        struct token parsed = {0};
+        const char *refusal = token_parse(&parsed, output.data, output.len);
+
+        ck_assert_pstr_eq(refusal, NULL);
         ck_assert(buf_equal(&token.secret, &parsed.secret));
         token_free(&parsed);
         token_free(&token);
-        buf_free(&text);
     }
 }
 END_TEST
@@ -201,16 +287,31 @@ START_TEST(incomplete_and_newer_tokens_are_refused)
     static const struct {
         const char *name, *from, *to, *cause;
     } rows[] = {
-        {"a byte order mark", "{", "\xef\xbb\xbf{", NULL},
-        {"a greeting", "{", "Welcome to {store1}, caf\xe9!\r\n{", NULL},
-        {"a newer format", "\"larder_token\"", "\"larder_token\":2,\"x\"", "newer release"},
-        {"no format", "\"larder_token\"", "\"x\"", "not a complete"},
-        {"no store", "\"store\"", "\"x\"", "not a complete"},
-        {"no master", "\"master\"", "\"x\"", "not a complete"},
-        {"no secret", "\"secret\"", "\"x\"", "not a complete"},
-        {"no replicas", "\"replicas\"", "\"replicas\":0,\"x\"", "not a complete"},
-        {"too many replicas", "\"replicas\"", "\"replicas\":1000,\"x\"", "not a complete"},
-        {"an invalid roster", "{", "{\"roster\":1,", "not a complete"},
+        {.name = "a byte order mark", .from = "{", .to = "\xef\xbb\xbf{", .cause = NULL},
+        {.name = "a greeting",
+         .from = "{",
+         .to = "Welcome to {store1}, caf\xe9!\r\n{",
+         .cause = NULL},
+        {.name = "a newer format",
+         .from = "\"larder_token\"",
+         .to = "\"larder_token\":2,\"x\"",
+         .cause = "newer release"},
+        {.name = "no format", .from = "\"larder_token\"", .to = "\"x\"", .cause = "not a complete"},
+        {.name = "no store", .from = "\"store\"", .to = "\"x\"", .cause = "not a complete"},
+        {.name = "no master", .from = "\"master\"", .to = "\"x\"", .cause = "not a complete"},
+        {.name = "no secret", .from = "\"secret\"", .to = "\"x\"", .cause = "not a complete"},
+        {.name = "no replicas",
+         .from = "\"replicas\"",
+         .to = "\"replicas\":0,\"x\"",
+         .cause = "not a complete"},
+        {.name = "too many replicas",
+         .from = "\"replicas\"",
+         .to = "\"replicas\":1000,\"x\"",
+         .cause = "not a complete"},
+        {.name = "an invalid roster",
+         .from = "{",
+         .to = "{\"roster\":1,",
+         .cause = "not a complete"},
     };
 
     FOR_EACH (row, rows) {
@@ -221,7 +322,9 @@ START_TEST(incomplete_and_newer_tokens_are_refused)
         token_free(&token);
 
         replace(&text, row->from, row->to);
-        assert_cause(row->name, token_parse(&token, text.data, text.len), row->cause);
+        const char *refusal = token_parse(&token, text.data, text.len);
+
+        assert_cause(row->name, refusal, row->cause);
         token_free(&token);
     }
 }
@@ -229,10 +332,14 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {records_survive_and_truncated_ones_are_refused,
-                                  tokens_survive_and_truncated_ones_are_refused,
-                                  incomplete_and_newer_tokens_are_refused, NULL};
-    Suite *suite = suite_create("membership");
+    const TTest *const tests[] = {a_record_is_read_back_as_it_was_written,
+                                  a_truncated_record_is_refused,
+                                  a_token_is_read_back_as_it_was_written,
+                                  a_truncated_token_is_refused,
+                                  a_token_is_found_between_other_lines_of_output,
+                                  incomplete_and_newer_tokens_are_refused,
+                                  NULL};
+    Suite *suite = suite_create("tool_membership");
     suite_case(suite, "membership", tests);
     return suite_run(suite);
 }

@@ -15,7 +15,7 @@ static time_t time_of(const char *text)
     return (time_t)(ms / 1000);
 }
 
-/* A copy begins when the local clock next reaches 03:00.  In 2027, the clock skips from 03:00 to
+/* A copy begins when the local clock next reaches 03:00. In 2027, the clock skips from 03:00 to
  * 04:00 on March 28, and repeats that hour on October 31. */
 START_TEST(summer_time_in_helsinki_skips_no_night)
 {

@@ -137,7 +137,7 @@ START_TEST(a_target_has_one_spelling)
         {.name = "a directory with a colon",
          .typed = "/proc/..//no-such-disk/a:b/",
          .normalized = "/no-such-disk/a:b"},
-        {.name = "neither a remote nor an absolute path", .typed = "vault", .normalized = ""},
+        {.name = "a bare name", .typed = "vault", .normalized = ""},
         {.name = "a URL", .typed = "s3://copy", .normalized = ""},
         {.name = "nothing", .typed = "", .normalized = ""},
     };

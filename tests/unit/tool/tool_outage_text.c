@@ -15,35 +15,48 @@
 #include "common/protocol/volume_list.h"
 #include "tests/unit/suite.h"
 
-/* The documents use ' for ". */
+/* The documents use ' for ". A problem has a code, says which requests the store refuses because of
+ * it, and may have more JSON members. Its advice is always "Act". */
 #define PROBLEM(code, refuses, more)                                                               \
     "{'problem':'" code "','advice':'Act','code':'" code "','refuses':'" refuses "'" more "}"
-#define VOLUMES  PROBLEM("volumes-unavailable", "nothing", "")
-#define REPLICAS PROBLEM("replicas-missing", "nothing", "")
-#define ETCD(n)  PROBLEM("etcd-down", "nothing", ",'subject':'https://10.0.0." #n ":2998'")
-#define SICK     PROBLEM("master-sick", "writes", ",'subject':'10.0.0.2:3000','cause':'it hangs'")
-#define SAFE     "Your data is safe, and the store is serving"
-#define START_2                                                                                    \
-    "Start store2, or run 'larder join' on a replacement; see 'Replace a machine' in "             \
-    "larder-disks(7)"
-#define MOUNT "Mount it, and larder uses it again, or see 'Replace a disk' in larder-disks(7)"
+#define VOLUMES_UNAVAILABLE PROBLEM("volumes-unavailable", "nothing", "")
+#define REPLICAS_MISSING    PROBLEM("replicas-missing", "nothing", "")
+#define ETCD_DOWN(machine)                                                                         \
+    PROBLEM("etcd-down", "nothing", ",'subject':'https://10.0.0." #machine ":2998'")
+#define STORE2_MASTER_SICK                                                                         \
+    PROBLEM("master-sick", "writes", ",'subject':'10.0.0.2:3000','cause':'it hangs'")
+
+/* The next steps that several tests expect. */
+#define START_STORE2                                                                               \
+    "Start store2, or run 'larder join' on a replacement; see "                                    \
+    "'Replace a machine' in larder-disks(7)."
+#define MOUNT_IT "Mount it, and larder uses it again, or see 'Replace a disk' in larder-disks(7)."
+#define MOUNT_THEM                                                                                 \
+    "Mount them, and larder uses them again, or see 'Replace a disk' in larder-disks(7)."
 
 /* It is 11:00 UTC. A volume that is down has been so for 1140 seconds, which is since 10:41. */
 enum { NOW = 11 * 3600 };
 
+enum { STORE1, STORE2, STORE3, MACHINES };
+enum { STORE1_DISK1, STORE1_DISK2, STORE2_DISK1, STORE2_DISK2, STORE3_DISK1, STORE3_DISK2, DISKS };
+
 /* Members that are NULL stand for health. */
 struct store {
-    const char *problems;   /* The items of the status's list of problems. */
-    const char *survives;   /* JSON members that say how many more failures lose no data. */
-    const char *masters[3]; /* The state of each machine's master. */
-    /* The states of disk1 and disk2 on store1, then on store2 and store3. A volume that is "silent"
-     * has been down since before the master started. */
-    const char *volumes[6];
+    const char *problems;          /* The items of the status's list of problems. */
+    const char *survives;          /* JSON members that say how many more failures lose no data. */
+    const char *masters[MACHINES]; /* The state of each machine's master. */
+    /* The state of each disk's volume. A volume that is "silent" has been down since before the
+     * master started, so the master knows neither its host nor its directory. */
+    const char *volumes[DISKS];
     const char *zone; /* The zone of the first machine. */
     const char *etcd; /* Replaces "down" as the state of a member of etcd. */
-    bool restored, takeover, coded, sole_master;
+    bool restored;    /* The index comes from a backup. */
+    bool takeover;    /* A takeover is in progress. */
+    bool coded;       /* The store uses the erasure code 2+1. */
+    bool sole_master; /* The store has no failover. */
 };
 
+/* Parses the text, and frees it. */
 static struct json *parse(struct buf *text)
 {
     for (size_t i = 0; i < text->len; i++)
@@ -55,35 +68,60 @@ static struct json *parse(struct buf *text)
     return json;
 }
 
+static const char *bool_text(bool value)
+{
+    return value ? "true" : "false";
+}
+
+static bool any_master_is_down(const struct store *store)
+{
+    for (int i = 0; i < MACHINES; i++) {
+        const char *state = store->masters[i];
+        if (state && strcmp(state, "sick") != 0 && strcmp(state, "refused") != 0)
+            return true;
+    }
+    return false;
+}
+
+/* A machine's member of etcd is up if its master is healthy or only sick. If any master is down,
+ * the healthy machines are critical. */
+static void add_machine(struct buf *text, const struct store *store, int machine)
+{
+    bool is_healthy = store->masters[machine] == NULL;
+    const char *master = is_healthy ? "follower" : store->masters[machine];
+    const char *etcd = store->etcd ? store->etcd : "down";
+    if (is_healthy || strcmp(master, "sick") == 0)
+        etcd = "up";
+    bool is_critical = is_healthy && any_master_is_down(store);
+
+    buf_addf(text,
+             "{'address':'10.0.0.%d:3000','master':'%s','etcd':'%s','serves':%s,'critical':%s}",
+             machine + 1, master, etcd, bool_text(is_healthy), bool_text(is_critical));
+}
+
 /* Builds the status document. Its count of objects has 2 without a replica, and 7 with two. */
 static struct json *status_of(const struct store *store)
 {
+    const char *survives = store->survives ? store->survives : "'known':true,'volumes':1,'disks':1";
     struct buf text = BUF_INIT;
-    bool any_down = false;
-    for (int i = 0; i < 3; i++)
-        any_down = any_down || (store->masters[i] && strcmp(store->masters[i], "sick") != 0 &&
-                                strcmp(store->masters[i], "refused") != 0);
-    buf_addf(&text,
-             "{'ready':true,'restored':%s,'takeover':%s,'problems':[%s],'survives':{'supervised':"
-             "true,%s},"
-             "'census':{'whole':"
-             "true,'counted':9,'copies':[2,0,7]},%s,'machines':[",
-             store->restored ? "true" : "false", store->takeover ? "true" : "false",
-             store->problems,
-             store->survives ? store->survives : "'known':true,'volumes':1,'disks':1",
-             store->sole_master
-                 ? "'availability':{'mode':'single'"
-                 : "'cluster':{'address':'10.0.0.1:3000'},'availability':{'mode':'cluster'");
-    for (int i = 0; i < 3; i++) {
-        const char *master = store->masters[i], *etcd = store->etcd ? store->etcd : "down";
-        buf_addf(
-            &text,
-            "%s{'address':'10.0.0.%d:3000','master':'%s','etcd':'%s','serves':%s,'critical':%s}",
-            i ? "," : "", i + 1, master ? master : "follower",
-            !master || strcmp(master, "sick") == 0 ? "up" : etcd, master ? "false" : "true",
-            any_down && !master ? "true" : "false");
+    buf_addf(&text, "{'ready':true,'restored':%s,", bool_text(store->restored));
+    buf_addf(&text, "'takeover':%s,", bool_text(store->takeover));
+    buf_addf(&text, "'problems':[%s],", store->problems);
+    buf_addf(&text, "'survives':{'supervised':true,%s},", survives);
+    buf_adds(&text, "'census':{'whole':true,'counted':9,'copies':[2,0,7]},");
+    if (store->coded)
+        buf_adds(&text, "'erasure':{'code':'2+1'},");
+    if (!store->sole_master)
+        buf_adds(&text, "'cluster':{'address':'10.0.0.1:3000'},");
+
+    const char *mode = store->sole_master ? "single" : "cluster";
+    buf_addf(&text, "'availability':{'mode':'%s','machines':[", mode);
+    for (int machine = 0; machine < MACHINES; machine++) {
+        if (machine > 0)
+            buf_addc(&text, ',');
+        add_machine(&text, store, machine);
     }
-    buf_adds(&text, store->coded ? "]},'erasure':{'code':'2+1'}}" : "]}}");
+    buf_adds(&text, "]}}");
     return parse(&text);
 }
 
@@ -91,9 +129,10 @@ static struct json *volumes_of(const struct store *store)
 {
     struct buf text = BUF_INIT;
     buf_adds(&text, "{'volumes':");
-    for (int i = 0; i < 6; i++) {
+    for (int i = 0; i < DISKS; i++) {
         const char *state = store->volumes[i] ? store->volumes[i] : "up";
-        int machine = i / 2 + 1, disk = i % 2 + 1;
+        int machine = i / 2 + 1;
+        int disk = i % 2 + 1;
         buf_addf(&text, "%c{'name':'10.0.0.%d:300%d','down_seconds':1140,", i ? ',' : '[', machine,
                  disk);
         if (store->zone && machine == 1)
@@ -104,284 +143,659 @@ static struct json *volumes_of(const struct store *store)
             buf_adds(&text, "'state':'down'}");
         else
             buf_addf(&text,
-                     "'host':'store%d','dir':'/mnt/disk%d/larder/"
-                     "volume','state':'%s','subvolumes':{'':{'state':'%s'}}}",
+                     "'host':'store%d','dir':'/mnt/disk%d/larder/volume',"
+                     "'state':'%s','subvolumes':{'':{'state':'%s'}}}",
                      machine, disk, strcmp(state, "full") == 0 ? "up" : state, state);
     }
     buf_adds(&text, "]}");
     return parse(&text);
 }
 
-/* `expected` has these parts, separated by '|': the cause, the consequences, the next step, each
- * other problem as "PROBLEM: ADVICE", and "availability" if the status reports more about that. It
- * is "" if there is no text. */
-static void expect_text(struct store store, const char *expected)
+struct expected_text {
+    const char *cause, *consequences, *step;
+    /* The problems that the cause does not explain. The list ends at an entry without a problem. */
+    struct {
+        const char *problem, *advice;
+    } others[5];
+    bool needs_availability; /* The status has more to report about availability. */
+};
+
+/* Returns whether there is a text. */
+static bool compose(struct outage_text *text, const struct store *store)
 {
     SCOPED_STATUS status = {0};
+    ck_assert(store_status_take(&status, status_of(store)));
     SCOPED_VOLUME_LIST volumes = {0};
-    ck_assert(store_status_take(&status, status_of(&store)));
-    ck_assert(volume_list_read(&volumes, volumes_of(&store)));
-    struct outage_text outage_text;
-    struct buf text = BUF_INIT;
-    if (outage_text_compose(&outage_text, &status, &volumes, NOW))
-        buf_addf(&text, "%s|%s|%s", buf_text(&outage_text.cause),
-                 buf_text(&outage_text.consequences), buf_text(&outage_text.step));
-    for (size_t i = 0; i < outage_text.other_count; i++)
-        buf_addf(&text, "|%s: %s", buf_text(&outage_text.others[i].problem),
-                 buf_text(&outage_text.others[i].advice));
-    buf_adds(&text, outage_text.needs_availability ? "|availability" : "");
-    ck_assert_str_eq(buf_text(&text), expected);
-    buf_free(&text);
-    outage_text_free(&outage_text);
+    ck_assert(volume_list_read(&volumes, volumes_of(store)));
+
+    return outage_text_compose(text, &status, &volumes, NOW);
 }
 
-#define DEAD_2 "|" SAFE ", but it cannot lose another machine.|" START_2 "."
+static void expect_text(const struct store *store, const struct expected_text *expected)
+{
+    struct outage_text text;
+    ck_assert(compose(&text, store));
+
+    ck_assert_str_eq(buf_text(&text.cause), expected->cause);
+    ck_assert_str_eq(buf_text(&text.consequences), expected->consequences);
+    ck_assert_str_eq(buf_text(&text.step), expected->step);
+    ck_assert(text.needs_availability == expected->needs_availability);
+
+    size_t other_count = 0;
+    while (expected->others[other_count].problem)
+        other_count++;
+    ck_assert_uint_eq(text.other_count, other_count);
+    for (size_t i = 0; i < other_count; i++) {
+        ck_assert_str_eq(buf_text(&text.others[i].problem), expected->others[i].problem);
+        ck_assert_str_eq(buf_text(&text.others[i].advice), expected->others[i].advice);
+    }
+    outage_text_free(&text);
+}
+
+static void expect_no_text(const struct store *store)
+{
+    struct outage_text text;
+    ck_assert(!compose(&text, store));
+
+    ck_assert_uint_eq(text.other_count, 0);
+    ck_assert(!text.needs_availability);
+    outage_text_free(&text);
+}
 
 START_TEST(a_dead_machine_is_named_instead_of_its_disks)
 {
-    struct store store = {VOLUMES "," ETCD(2) "," REPLICAS, .masters[1] = "down",
-                          .volumes = {[2] = "down", "lost"}};
-    expect_text(store, "store2 has been down since 10:41 UTC." DEAD_2);
-    store.volumes[2] = store.volumes[3] = "silent";
-    expect_text(store, "store2 has been down since 10:41 UTC or earlier." DEAD_2);
-    /* If the zones are not the machines' names, only the address of store2 is known. */
-    store.zone = "attic";
-    expect_text(store,
-                "10.0.0.2 has been down since 10:41 UTC or earlier.|" SAFE
-                ", but it cannot lose another machine.|Start 10.0.0.2, or run 'larder join' on a "
-                "replacement; see 'Replace a machine' "
-                "in larder-disks(7).");
-    /* The index was restored from a backup, and has not been compared with the disks yet. */
-    store.restored = true;
-    expect_text(store,
-                "10.0.0.2 has been down since 10:41 UTC or earlier.|It is not known whether every "
-                "object has a replica; the store is serving, but it cannot lose another machine.|"
-                "Start 10.0.0.2, or run 'larder verify --repair --without MACHINE,...' to "
-                "continue without those disks.");
-    store.takeover = true;
-    expect_text(store,
-                "10.0.0.2 has been down since 10:41 UTC or earlier.|It is not known whether every "
-                "object has a replica; the store is serving, but it cannot lose another machine.|"
-                "Until the takeover is finished, start no machine that was restored from a "
+    const struct store store = {
+        .problems = VOLUMES_UNAVAILABLE "," ETCD_DOWN(2) "," REPLICAS_MISSING,
+        .masters = {[STORE2] = "down"},
+        .volumes = {[STORE2_DISK1] = "down", [STORE2_DISK2] = "lost"},
+    };
+
+    const struct expected_text expected = {
+        .cause = "store2 has been down since 10:41 UTC.",
+        .consequences =
+            "Your data is safe, and the store is serving, but it cannot lose another machine.",
+        .step = START_STORE2,
+    };
+    expect_text(&store, &expected);
+}
+END_TEST
+
+START_TEST(a_machine_that_was_never_seen_may_have_been_down_for_longer)
+{
+    const struct store store = {
+        .problems = VOLUMES_UNAVAILABLE "," ETCD_DOWN(2) "," REPLICAS_MISSING,
+        .masters = {[STORE2] = "down"},
+        .volumes = {[STORE2_DISK1] = "silent", [STORE2_DISK2] = "silent"},
+    };
+
+    const struct expected_text expected = {
+        .cause = "store2 has been down since 10:41 UTC or earlier.",
+        .consequences =
+            "Your data is safe, and the store is serving, but it cannot lose another machine.",
+        .step = START_STORE2,
+    };
+    expect_text(&store, &expected);
+}
+END_TEST
+
+/* If the zones are not the machines' names, only the address of store2 is known. */
+START_TEST(a_machine_that_was_never_seen_is_named_by_its_address)
+{
+    const struct store store = {
+        .problems = VOLUMES_UNAVAILABLE "," ETCD_DOWN(2) "," REPLICAS_MISSING,
+        .masters = {[STORE2] = "down"},
+        .volumes = {[STORE2_DISK1] = "silent", [STORE2_DISK2] = "silent"},
+        .zone = "attic",
+    };
+
+    const struct expected_text expected = {
+        .cause = "10.0.0.2 has been down since 10:41 UTC or earlier.",
+        .consequences =
+            "Your data is safe, and the store is serving, but it cannot lose another machine.",
+        .step = "Start 10.0.0.2, or run 'larder join' on a replacement; see 'Replace a machine' in "
+                "larder-disks(7).",
+    };
+    expect_text(&store, &expected);
+}
+END_TEST
+
+/* The index was restored from a backup, and has not been compared with the disks yet. */
+START_TEST(after_a_restore_the_state_of_the_data_is_unknown)
+{
+    const struct store store = {
+        .problems = VOLUMES_UNAVAILABLE "," ETCD_DOWN(2) "," REPLICAS_MISSING,
+        .masters = {[STORE2] = "down"},
+        .volumes = {[STORE2_DISK1] = "silent", [STORE2_DISK2] = "silent"},
+        .zone = "attic",
+        .restored = true,
+    };
+
+    const struct expected_text expected = {
+        .cause = "10.0.0.2 has been down since 10:41 UTC or earlier.",
+        .consequences = "It is not known whether every object has a replica; the store is serving, "
+                        "but it cannot lose another machine.",
+        .step = "Start 10.0.0.2, or run 'larder verify --repair --without MACHINE,...' to continue "
+                "without those disks.",
+    };
+    expect_text(&store, &expected);
+}
+END_TEST
+
+START_TEST(during_a_takeover_the_step_warns_of_snapshots)
+{
+    const struct store store = {
+        .problems = VOLUMES_UNAVAILABLE "," ETCD_DOWN(2) "," REPLICAS_MISSING,
+        .masters = {[STORE2] = "down"},
+        .volumes = {[STORE2_DISK1] = "silent", [STORE2_DISK2] = "silent"},
+        .zone = "attic",
+        .restored = true,
+        .takeover = true,
+    };
+
+    const struct expected_text expected = {
+        .cause = "10.0.0.2 has been down since 10:41 UTC or earlier.",
+        .consequences = "It is not known whether every object has a replica; the store is serving, "
+                        "but it cannot lose another machine.",
+        .step = "Until the takeover is finished, start no machine that was restored from a "
                 "snapshot. Otherwise, start 10.0.0.2, or run 'larder take-over' on the master's "
-                "machine to continue without those disks.");
+                "machine to continue without those disks.",
+    };
+    expect_text(&store, &expected);
 }
 END_TEST
 
 START_TEST(two_dead_machines_of_a_sole_master_are_named_together)
 {
-    struct store store = {VOLUMES, .masters = {NULL, "down", "down"},
-                          .volumes = {[2] = "down", "down", "down", "down"}, .sole_master = true};
-    expect_text(store,
-                "store2 and store3 have been down since 10:41 UTC.|" SAFE
-                ", but it stops if store1 fails.|Start store2 and store3, or run 'larder join' on "
-                "a replacement; see 'Replace a machine' in larder-disks(7). To do without them "
-                "for good, see 'Give up a dead machine' there.");
+    const struct store store = {
+        .problems = VOLUMES_UNAVAILABLE,
+        .masters = {[STORE2] = "down", [STORE3] = "down"},
+        .volumes = {[STORE2_DISK1] = "down",
+                    [STORE2_DISK2] = "down",
+                    [STORE3_DISK1] = "down",
+                    [STORE3_DISK2] = "down"},
+        .sole_master = true,
+    };
+
+    const struct expected_text expected = {
+        .cause = "store2 and store3 have been down since 10:41 UTC.",
+        .consequences =
+            "Your data is safe, and the store is serving, but it stops if store1 fails.",
+        .step = "Start store2 and store3, or run 'larder join' on a replacement; see 'Replace a "
+                "machine' in larder-disks(7). To do without them for good, see 'Give up a dead "
+                "machine' there.",
+    };
+    expect_text(&store, &expected);
 }
 END_TEST
 
 START_TEST(disks_that_the_master_holds_back_are_not_blamed)
 {
-    struct store store = {
-        PROBLEM("volumes-silent", "writes", "") "," VOLUMES, .masters = {NULL, "down", "down"},
-        .volumes = {"read-only", "read-only", "down", "down", "down", "down"}, .sole_master = true};
-    expect_text(store,
-                "store2 and store3 have been down since 10:41 UTC.|Your data is safe, but the "
-                "store refuses writes. No data is lost if a disk fails now.|Start store2 and "
-                "store3, or run 'larder join' on "
-                "a replacement; see 'Replace a machine' in larder-disks(7). To do without them "
-                "for good, see 'Give up a dead machine' there.");
+    const struct store store = {
+        .problems = PROBLEM("volumes-silent", "writes", "") "," VOLUMES_UNAVAILABLE,
+        .masters = {[STORE2] = "down", [STORE3] = "down"},
+        .volumes = {[STORE1_DISK1] = "read-only",
+                    [STORE1_DISK2] = "read-only",
+                    [STORE2_DISK1] = "down",
+                    [STORE2_DISK2] = "down",
+                    [STORE3_DISK1] = "down",
+                    [STORE3_DISK2] = "down"},
+        .sole_master = true,
+    };
+
+    const struct expected_text expected = {
+        .cause = "store2 and store3 have been down since 10:41 UTC.",
+        .consequences =
+            "Your data is safe, but the store refuses writes. No data is lost if a disk fails now.",
+        .step = "Start store2 and store3, or run 'larder join' on a replacement; see 'Replace a "
+                "machine' in larder-disks(7). To do without them for good, see 'Give up a dead "
+                "machine' there.",
+    };
+    expect_text(&store, &expected);
 }
 END_TEST
 
+START_TEST(a_machine_with_an_unknown_master_and_no_disks_is_dead)
+{
+    const struct store store = {
+        .problems = VOLUMES_UNAVAILABLE,
+        .masters = {[STORE2] = "unknown"},
+        .etcd = "none",
+        .volumes = {[STORE2_DISK1] = "down", [STORE2_DISK2] = "down"},
+    };
+
+    const struct expected_text expected = {
+        .cause = "store2 has been down since 10:41 UTC.",
+        .consequences =
+            "Your data is safe, and the store is serving, but it cannot lose another machine.",
+        .step = START_STORE2,
+    };
+    expect_text(&store, &expected);
+}
+END_TEST
+
+/* This release does not know the state "resting", so it blames only the disks. */
 START_TEST(a_newer_master_state_does_not_mean_a_dead_machine)
 {
-    struct store store = {VOLUMES, .masters[1] = "unknown", .etcd = "none",
-                          .volumes = {[2] = "down", "down"}};
-    expect_text(store, "store2 has been down since 10:41 UTC." DEAD_2);
-    /* This release does not know the state "resting", so it blames only the disks. */
-    store.masters[1] = "resting";
-    expect_text(store,
-                "The disks of /mnt/disk1/larder on store2 and /mnt/disk2/larder on store2 have "
-                "been down since 10:41 UTC.|" SAFE ", but it stops if store1 or store3 fails.|"
-                "Mount them, and larder uses them again, or see 'Replace a disk' in "
-                "larder-disks(7).|availability");
+    const struct store store = {
+        .problems = VOLUMES_UNAVAILABLE,
+        .masters = {[STORE2] = "resting"},
+        .etcd = "none",
+        .volumes = {[STORE2_DISK1] = "down", [STORE2_DISK2] = "down"},
+    };
+
+    const struct expected_text expected = {
+        .cause = "The disks of /mnt/disk1/larder on store2 and /mnt/disk2/larder on store2 have "
+                 "been down since 10:41 UTC.",
+        .consequences =
+            "Your data is safe, and the store is serving, but it stops if store1 or store3 fails.",
+        .step = MOUNT_THEM,
+        .needs_availability = true,
+    };
+    expect_text(&store, &expected);
 }
 END_TEST
 
-START_TEST(a_dead_disk_is_named_with_its_effect_on_the_master)
+START_TEST(a_dead_disk_explains_a_missing_index)
 {
-    expect_text(
-        (struct store){PROBLEM("index-missing", "all", "") "," VOLUMES,
-                       .masters = {"unknown", "unknown", "unknown"}, .volumes[0] = "down"},
-        "The disk of /mnt/disk1/larder on store1 has been down since 10:41 UTC, and the master "
-        "on store1 is down too.|It is not known whether every object has a replica; this master "
-        "refuses reads and writes.|" MOUNT ".");
-    expect_text((struct store){VOLUMES "," REPLICAS, .volumes[3] = "down"},
-                "The disk of /mnt/disk2/larder on store2 has been down since 10:41 UTC.|" SAFE
-                ". No data is lost if a disk fails now.|" MOUNT ".");
-    expect_text(
-        (struct store){VOLUMES "," ETCD(2), .masters[1] = "none", .volumes[2] = "down"},
-        "The disk of /mnt/disk1/larder on store2 has been down since 10:41 UTC, and the master "
-        "on store2 is down too.|" SAFE ", but it stops if store1 or store3 fails.|" MOUNT ".");
+    const struct store store = {
+        .problems = PROBLEM("index-missing", "all", "") "," VOLUMES_UNAVAILABLE,
+        .masters = {[STORE1] = "unknown", [STORE2] = "unknown", [STORE3] = "unknown"},
+        .volumes = {[STORE1_DISK1] = "down"},
+    };
+
+    const struct expected_text expected = {
+        .cause = "The disk of /mnt/disk1/larder on store1 has been down since 10:41 UTC, and the "
+                 "master on store1 is down too.",
+        .consequences = "It is not known whether every object has a replica; this master refuses "
+                        "reads and writes.",
+        .step = MOUNT_IT,
+    };
+    expect_text(&store, &expected);
 }
 END_TEST
 
-#define MOUNT_BOTH                                                                                 \
-    "Mount them, and larder uses them again, or see 'Replace a disk' in larder-disks(7)."
-
-START_TEST(dead_disks_explain_sick_masters_and_a_lost_quorum)
+START_TEST(a_dead_disk_is_named_by_its_directory_and_machine)
 {
-    expect_text(
-        (struct store){
-            VOLUMES "," ETCD(2) "," PROBLEM("master-sick", "nothing", ",'subject':'10.0.0.2:3000'"),
-            .masters[1] = "sick", .volumes = {[2] = "down", "down"}},
-        "The disks of /mnt/disk1/larder on store2 and /mnt/disk2/larder on store2 have been down "
-        "since 10:41 UTC, and the master on store2 is down too.|" SAFE
-        ". No data is lost if a disk fails now.|" MOUNT_BOTH);
-    expect_text(
-        (struct store){PROBLEM("no-quorum", "all", "") "," VOLUMES,
-                       .masters = {"unknown", "unknown", "unknown"},
-                       .volumes = {[2] = "down", [4] = "down"}},
-        "The disks of /mnt/disk1/larder on store2 and /mnt/disk1/larder on store3 have been down "
-        "since 10:41 UTC, and store1 has no quorum.|Until the quorum is back, this master refuses "
-        "requests, and cannot tell the state of your data.|" MOUNT_BOTH);
+    const struct store store = {
+        .problems = VOLUMES_UNAVAILABLE "," REPLICAS_MISSING,
+        .volumes = {[STORE2_DISK2] = "down"},
+    };
+
+    const struct expected_text expected = {
+        .cause = "The disk of /mnt/disk2/larder on store2 has been down since 10:41 UTC.",
+        .consequences =
+            "Your data is safe, and the store is serving. No data is lost if a disk fails now.",
+        .step = MOUNT_IT,
+    };
+    expect_text(&store, &expected);
+}
+END_TEST
+
+START_TEST(a_dead_disk_explains_an_absent_master_on_its_machine)
+{
+    const struct store store = {
+        .problems = VOLUMES_UNAVAILABLE "," ETCD_DOWN(2),
+        .masters = {[STORE2] = "none"},
+        .volumes = {[STORE2_DISK1] = "down"},
+    };
+
+    const struct expected_text expected = {
+        .cause = "The disk of /mnt/disk1/larder on store2 has been down since 10:41 UTC, and the "
+                 "master on store2 is down too.",
+        .consequences =
+            "Your data is safe, and the store is serving, but it stops if store1 or store3 fails.",
+        .step = MOUNT_IT,
+    };
+    expect_text(&store, &expected);
+}
+END_TEST
+
+START_TEST(dead_disks_explain_a_sick_master)
+{
+    const struct store store = {
+        .problems = VOLUMES_UNAVAILABLE
+        "," ETCD_DOWN(2) "," PROBLEM("master-sick", "nothing", ",'subject':'10.0.0.2:3000'"),
+        .masters = {[STORE2] = "sick"},
+        .volumes = {[STORE2_DISK1] = "down", [STORE2_DISK2] = "down"},
+    };
+
+    const struct expected_text expected = {
+        .cause = "The disks of /mnt/disk1/larder on store2 and /mnt/disk2/larder on store2 have "
+                 "been down since 10:41 UTC, and the master on store2 is down too.",
+        .consequences =
+            "Your data is safe, and the store is serving. No data is lost if a disk fails now.",
+        .step = MOUNT_THEM,
+    };
+    expect_text(&store, &expected);
+}
+END_TEST
+
+START_TEST(dead_disks_explain_a_lost_quorum)
+{
+    const struct store store = {
+        .problems = PROBLEM("no-quorum", "all", "") "," VOLUMES_UNAVAILABLE,
+        .masters = {[STORE1] = "unknown", [STORE2] = "unknown", [STORE3] = "unknown"},
+        .volumes = {[STORE2_DISK1] = "down", [STORE3_DISK1] = "down"},
+    };
+
+    const struct expected_text expected = {
+        .cause = "The disks of /mnt/disk1/larder on store2 and /mnt/disk1/larder on store3 have "
+                 "been down since 10:41 UTC, and store1 has no quorum.",
+        .consequences = "Until the quorum is back, this master refuses requests, and cannot tell "
+                        "the state of your data.",
+        .step = MOUNT_THEM,
+    };
+    expect_text(&store, &expected);
 }
 END_TEST
 
 START_TEST(a_full_disk_explains_a_full_index)
 {
-    expect_text(
-        (struct store){VOLUMES "," PROBLEM("index-disk-full", "nothing", ""), .volumes[0] = "full"},
-        "The disk of /mnt/disk1/larder on store1 is full, and the master on store1 has no space "
-        "for its index.|" SAFE ". No data is lost if a disk fails now.|Free up space on it, or see "
-        "'Add a disk' in larder-disks(7).");
+    const struct store store = {
+        .problems = VOLUMES_UNAVAILABLE "," PROBLEM("index-disk-full", "nothing", ""),
+        .volumes = {[STORE1_DISK1] = "full"},
+    };
+
+    const struct expected_text expected = {
+        .cause = "The disk of /mnt/disk1/larder on store1 is full, and the master on store1 has no "
+                 "space for its index.",
+        .consequences =
+            "Your data is safe, and the store is serving. No data is lost if a disk fails now.",
+        .step = "Free up space on it, or see 'Add a disk' in larder-disks(7).",
+    };
+    expect_text(&store, &expected);
 }
 END_TEST
 
 START_TEST(a_sick_leader_is_named_with_its_cause)
 {
-    expect_text((struct store){SICK, .masters[1] = "sick"},
-                "The master on store2 is sick: it hangs.|Your data is safe, but the store refuses "
-                "writes. No data is lost if a disk fails now.|Act.");
+    const struct store store = {
+        .problems = STORE2_MASTER_SICK,
+        .masters = {[STORE2] = "sick"},
+    };
+
+    const struct expected_text expected = {
+        .cause = "The master on store2 is sick: it hangs.",
+        .consequences =
+            "Your data is safe, but the store refuses writes. No data is lost if a disk fails now.",
+        .step = "Act.",
+    };
+    expect_text(&store, &expected);
 }
 END_TEST
 
-START_TEST(a_lost_quorum_leaves_the_state_of_the_data_unknown)
+START_TEST(two_dead_machines_explain_a_lost_quorum)
 {
-    expect_text(
-        (struct store){PROBLEM("no-quorum", "all",
-                               "") "," VOLUMES "," PROBLEM("master-lacks-volumes", "writes", ""),
-                       .masters = {"unknown", "unknown", "unknown"},
-                       .volumes = {[2] = "down", "down", "down", "down"}},
-        "store2 and store3 have been down since 10:41 UTC, so store1 has no quorum.|Until the "
-        "quorum is back, this master refuses requests, and cannot tell the state of your "
-        "data.|Start store2 and store3, or check the network. Only if two are lost for good or "
-        "wiped, run "
-        "'larder take-over' on a machine that is left; see larder-failover(7).");
-    expect_text(
-        (struct store){.problems = PROBLEM("no-quorum", "writes", "")},
-        "No-quorum.|Until the quorum is back, this master refuses writes, and cannot tell the "
-        "state of your data.|See the log of 'larder server' on each machine (as a service: "
-        "'journalctl -u larder-server'), and check that they "
-        "can reach the two ports below the master's.");
+    const struct store store = {
+        .problems = PROBLEM("no-quorum", "all", "") "," VOLUMES_UNAVAILABLE "," PROBLEM(
+            "master-lacks-volumes", "writes", ""),
+        .masters = {[STORE1] = "unknown", [STORE2] = "unknown", [STORE3] = "unknown"},
+        .volumes = {[STORE2_DISK1] = "down",
+                    [STORE2_DISK2] = "down",
+                    [STORE3_DISK1] = "down",
+                    [STORE3_DISK2] = "down"},
+    };
+
+    const struct expected_text expected = {
+        .cause = "store2 and store3 have been down since 10:41 UTC, so store1 has no quorum.",
+        .consequences = "Until the quorum is back, this master refuses requests, and cannot tell "
+                        "the state of your data.",
+        .step = "Start store2 and store3, or check the network. Only if two are lost for good or "
+                "wiped, run 'larder take-over' on a machine that is left; see larder-failover(7).",
+    };
+    expect_text(&store, &expected);
 }
 END_TEST
 
-START_TEST(independent_problems_remain)
+START_TEST(an_unexplained_loss_of_the_quorum_refers_to_the_logs)
 {
-    expect_text(
-        (struct store){PROBLEM("volumes-unavailable", "writes", ""),
-                       .volumes = {"draining", [3] = "down"}},
-        "The disk of /mnt/disk2/larder on store2 has been down since 10:41 UTC.|Your data is "
-        "safe, but the store refuses writes. No data is lost if a disk fails now.|" MOUNT
-        ".|volumes-unavailable: ");
-    struct store store = {
-        VOLUMES
-        "," ETCD(2) "," ETCD(3) ",{'problem':'clock','advice':'Set it','refuses':'nothing'}",
-        .masters[1] = "down", .volumes = {"full", [2] = "down", "down", "foreign"}};
-    expect_text(
-        store,
-        "store2 has been down since 10:41 UTC." DEAD_2
-        "|the disk of /mnt/disk1/larder on store1 is full: Free up space on it, or see 'Add a "
-        "disk' in larder-disks(7)|volumes-unavailable: |etcd-down: Act|clock: Set it");
-    expect_text((struct store){VOLUMES, .masters[2] = "refused", .volumes[3] = "down"},
-                "The disk of /mnt/disk2/larder on store2 has been down since 10:41 UTC.|" SAFE
-                ". No data is lost if a disk fails now.|" MOUNT ".|availability");
+    const struct store store = {
+        .problems = PROBLEM("no-quorum", "writes", ""),
+    };
+
+    const struct expected_text expected = {
+        .cause = "No-quorum.",
+        .consequences = "Until the quorum is back, this master refuses writes, and cannot tell the "
+                        "state of your data.",
+        .step = "See the log of 'larder server' on each machine (as a service: 'journalctl -u "
+                "larder-server'), and check that they can reach the two ports below the master's.",
+    };
+    expect_text(&store, &expected);
 }
 END_TEST
 
-#define DISK_2(consequences)                                                                       \
-    "The disk of /mnt/disk2/larder on store2 has been down since 10:41 UTC.|" consequences         \
-    "|" MOUNT "."
+START_TEST(a_draining_disk_keeps_the_problem_of_unavailable_volumes_listed)
+{
+    const struct store store = {
+        .problems = PROBLEM("volumes-unavailable", "writes", ""),
+        .volumes = {[STORE1_DISK1] = "draining", [STORE2_DISK2] = "down"},
+    };
+
+    const struct expected_text expected = {
+        .cause = "The disk of /mnt/disk2/larder on store2 has been down since 10:41 UTC.",
+        .consequences =
+            "Your data is safe, but the store refuses writes. No data is lost if a disk fails now.",
+        .step = MOUNT_IT,
+        .others = {{.problem = "volumes-unavailable", .advice = ""}},
+    };
+    expect_text(&store, &expected);
+}
+END_TEST
+
+START_TEST(problems_that_a_dead_machine_does_not_explain_are_listed)
+{
+    const struct store store = {
+        .problems = VOLUMES_UNAVAILABLE "," ETCD_DOWN(2) "," ETCD_DOWN(
+            3) ",{'problem':'clock','advice':'Set it','refuses':'nothing'}",
+        .masters = {[STORE2] = "down"},
+        .volumes = {[STORE1_DISK1] = "full",
+                    [STORE2_DISK1] = "down",
+                    [STORE2_DISK2] = "down",
+                    [STORE3_DISK1] = "foreign"},
+    };
+
+    const struct expected_text expected = {
+        .cause = "store2 has been down since 10:41 UTC.",
+        .consequences =
+            "Your data is safe, and the store is serving, but it cannot lose another machine.",
+        .step = START_STORE2,
+        .others = {{.problem = "the disk of /mnt/disk1/larder on store1 is full",
+                    .advice = "Free up space on it, or see 'Add a disk' in larder-disks(7)"},
+                   {.problem = "volumes-unavailable", .advice = ""},
+                   {.problem = "etcd-down", .advice = "Act"},
+                   {.problem = "clock", .advice = "Set it"}},
+    };
+    expect_text(&store, &expected);
+}
+END_TEST
+
+START_TEST(a_refused_master_on_another_machine_needs_the_availability_report)
+{
+    const struct store store = {
+        .problems = VOLUMES_UNAVAILABLE,
+        .masters = {[STORE3] = "refused"},
+        .volumes = {[STORE2_DISK2] = "down"},
+    };
+
+    const struct expected_text expected = {
+        .cause = "The disk of /mnt/disk2/larder on store2 has been down since 10:41 UTC.",
+        .consequences =
+            "Your data is safe, and the store is serving. No data is lost if a disk fails now.",
+        .step = MOUNT_IT,
+        .needs_availability = true,
+    };
+    expect_text(&store, &expected);
+}
+END_TEST
+
+START_TEST(no_disk_may_be_erased_while_coded_objects_may_be_unreadable)
+{
+    const struct store store = {
+        .problems = VOLUMES_UNAVAILABLE,
+        .survives = "'known':false",
+        .volumes = {[STORE2_DISK2] = "down"},
+        .coded = true,
+    };
+
+    const struct expected_text expected = {
+        .cause = "The disk of /mnt/disk2/larder on store2 has been down since 10:41 UTC.",
+        .consequences = "It is not known whether every object can be read; the store is serving. "
+                        "Erase no disk until that is known.",
+        .step = MOUNT_IT,
+    };
+    expect_text(&store, &expected);
+}
+END_TEST
 
 START_TEST(coded_objects_may_need_the_old_disks)
 {
-    expect_text(
-        (struct store){VOLUMES, "'known':false", .volumes[3] = "down", .coded = true},
-        DISK_2("It is not known whether every object can be read; the store is serving. Erase no "
-               "disk until that is known."));
-    expect_text(
-        (struct store){VOLUMES, .volumes = {[1] = "read-only", [3] = "read-only"}, .coded = true},
-        "The disks of /mnt/disk2/larder on store1 and /mnt/disk2/larder on store2 are "
-        "read-only.|" SAFE
-        ". No data is lost if a disk fails now.|Remount them and restart their servers, or see "
-        "'Replace a disk' in larder-disks(7). Keep the old disks until you have run 'larder "
-        "recover DIR', because coded objects may need them.");
+    const struct store store = {
+        .problems = VOLUMES_UNAVAILABLE,
+        .volumes = {[STORE1_DISK2] = "read-only", [STORE2_DISK2] = "read-only"},
+        .coded = true,
+    };
+
+    const struct expected_text expected = {
+        .cause = "The disks of /mnt/disk2/larder on store1 and /mnt/disk2/larder on store2 are "
+                 "read-only.",
+        .consequences =
+            "Your data is safe, and the store is serving. No data is lost if a disk fails now.",
+        .step = "Remount them and restart their servers, or see 'Replace a disk' in "
+                "larder-disks(7). Keep the old disks until you have run 'larder recover DIR', "
+                "because coded objects may need them.",
+    };
+    expect_text(&store, &expected);
 }
 END_TEST
 
-START_TEST(data_is_called_safe_only_if_it_is)
+START_TEST(data_is_not_called_safe_if_another_failure_could_lose_it)
 {
-    struct store store = {VOLUMES, "'known':true,'volumes':1,'disks':0", .volumes[3] = "down"};
-    expect_text(store,
-                DISK_2("Every object still has a replica, and the store is serving. A further "
-                       "disk failure could lose data."));
-    store.survives = "'known':false";
-    expect_text(
-        store, DISK_2("It is not known whether every object has a replica; the store is serving."));
-    store.survives = NULL;
-    store.problems = PROBLEM("objects-unavailable", "some reads", "") "," VOLUMES;
-    expect_text(
-        store,
-        DISK_2("2 of 9 objects have no available replica, and the store refuses some reads. "
-               "Do not erase or give up the disks that are down: they hold the only replicas."));
-    store.problems = "{'problem':'corrupt','refuses':'some reads'}," VOLUMES;
-    expect_text(store,
-                DISK_2("It is not known whether every object has a replica; the store refuses "
-                       "some reads.") "|corrupt: ");
+    const struct store store = {
+        .problems = VOLUMES_UNAVAILABLE,
+        .survives = "'known':true,'volumes':1,'disks':0",
+        .volumes = {[STORE2_DISK2] = "down"},
+    };
+
+    const struct expected_text expected = {
+        .cause = "The disk of /mnt/disk2/larder on store2 has been down since 10:41 UTC.",
+        .consequences = "Every object still has a replica, and the store is serving. A further "
+                        "disk failure could lose data.",
+        .step = MOUNT_IT,
+    };
+    expect_text(&store, &expected);
 }
 END_TEST
 
-START_TEST(a_healthy_store_and_an_older_master_give_no_text)
+START_TEST(data_is_not_called_safe_if_the_master_does_not_know)
 {
-    expect_text((struct store){.problems = ""}, "");
-    expect_text(
-        /* The problem of an older master has no code. */
-        (struct store){"{'problem':'1 volume is down','refuses':'nothing'}", .volumes[3] = "down"},
-        "");
+    const struct store store = {
+        .problems = VOLUMES_UNAVAILABLE,
+        .survives = "'known':false",
+        .volumes = {[STORE2_DISK2] = "down"},
+    };
+
+    const struct expected_text expected = {
+        .cause = "The disk of /mnt/disk2/larder on store2 has been down since 10:41 UTC.",
+        .consequences = "It is not known whether every object has a replica; the store is serving.",
+        .step = MOUNT_IT,
+    };
+    expect_text(&store, &expected);
+}
+END_TEST
+
+START_TEST(objects_without_an_available_replica_are_counted)
+{
+    const struct store store = {
+        .problems = PROBLEM("objects-unavailable", "some reads", "") "," VOLUMES_UNAVAILABLE,
+        .volumes = {[STORE2_DISK2] = "down"},
+    };
+
+    const struct expected_text expected = {
+        .cause = "The disk of /mnt/disk2/larder on store2 has been down since 10:41 UTC.",
+        .consequences =
+            "2 of 9 objects have no available replica, and the store refuses some reads. Do not "
+            "erase or give up the disks that are down: they hold the only replicas.",
+        .step = MOUNT_IT,
+    };
+    expect_text(&store, &expected);
+}
+END_TEST
+
+START_TEST(data_is_not_called_safe_if_another_problem_refuses_reads)
+{
+    const struct store store = {
+        .problems = "{'problem':'corrupt','refuses':'some reads'}," VOLUMES_UNAVAILABLE,
+        .volumes = {[STORE2_DISK2] = "down"},
+    };
+
+    const struct expected_text expected = {
+        .cause = "The disk of /mnt/disk2/larder on store2 has been down since 10:41 UTC.",
+        .consequences =
+            "It is not known whether every object has a replica; the store refuses some reads.",
+        .step = MOUNT_IT,
+        .others = {{.problem = "corrupt", .advice = ""}},
+    };
+    expect_text(&store, &expected);
+}
+END_TEST
+
+START_TEST(a_healthy_store_gives_no_text)
+{
+    const struct store store = {
+        .problems = "",
+    };
+
+    expect_no_text(&store);
+}
+END_TEST
+
+/* The problem of an older master has no code. */
+START_TEST(an_older_master_gives_no_text)
+{
+    const struct store store = {
+        .problems = "{'problem':'1 volume is down','refuses':'nothing'}",
+        .volumes = {[STORE2_DISK2] = "down"},
+    };
+
+    expect_no_text(&store);
 }
 END_TEST
 
 int main(void)
 {
     const TTest *const tests[] = {a_dead_machine_is_named_instead_of_its_disks,
-                                  a_newer_master_state_does_not_mean_a_dead_machine,
-                                  a_dead_disk_is_named_with_its_effect_on_the_master,
-                                  dead_disks_explain_sick_masters_and_a_lost_quorum,
-                                  a_full_disk_explains_a_full_index,
-                                  a_sick_leader_is_named_with_its_cause,
-                                  a_lost_quorum_leaves_the_state_of_the_data_unknown,
+                                  a_machine_that_was_never_seen_may_have_been_down_for_longer,
+                                  a_machine_that_was_never_seen_is_named_by_its_address,
+                                  after_a_restore_the_state_of_the_data_is_unknown,
+                                  during_a_takeover_the_step_warns_of_snapshots,
                                   two_dead_machines_of_a_sole_master_are_named_together,
                                   disks_that_the_master_holds_back_are_not_blamed,
-                                  independent_problems_remain,
+                                  a_machine_with_an_unknown_master_and_no_disks_is_dead,
+                                  a_newer_master_state_does_not_mean_a_dead_machine,
+                                  a_dead_disk_explains_a_missing_index,
+                                  a_dead_disk_is_named_by_its_directory_and_machine,
+                                  a_dead_disk_explains_an_absent_master_on_its_machine,
+                                  dead_disks_explain_a_sick_master,
+                                  dead_disks_explain_a_lost_quorum,
+                                  a_full_disk_explains_a_full_index,
+                                  a_sick_leader_is_named_with_its_cause,
+                                  two_dead_machines_explain_a_lost_quorum,
+                                  an_unexplained_loss_of_the_quorum_refers_to_the_logs,
+                                  a_draining_disk_keeps_the_problem_of_unavailable_volumes_listed,
+                                  problems_that_a_dead_machine_does_not_explain_are_listed,
+                                  a_refused_master_on_another_machine_needs_the_availability_report,
+                                  no_disk_may_be_erased_while_coded_objects_may_be_unreadable,
                                   coded_objects_may_need_the_old_disks,
-                                  data_is_called_safe_only_if_it_is,
-                                  a_healthy_store_and_an_older_master_give_no_text,
+                                  data_is_not_called_safe_if_another_failure_could_lose_it,
+                                  data_is_not_called_safe_if_the_master_does_not_know,
+                                  objects_without_an_available_replica_are_counted,
+                                  data_is_not_called_safe_if_another_problem_refuses_reads,
+                                  a_healthy_store_gives_no_text,
+                                  an_older_master_gives_no_text,
                                   NULL};
     if (setenv("TZ", "UTC", 1))
         return 1;
-    Suite *suite = suite_create("tool/outage_text");
+    Suite *suite = suite_create("tool_outage_text");
     (void)suite_case(suite, "outage_text", tests);
     return suite_run(suite);
 }

@@ -16,12 +16,19 @@
 #include "tools/larder/server/failover/planner.h"
 
 enum { ROUNDS = 3000, MACHINES = 5, MODES = ROSTER_DISSOLVING + 1 };
+/* The machines are numbered from 0, so no machine has the number MACHINES. */
+enum { LEADER = 0, UNKNOWN_MACHINE = MACHINES };
 
 static unsigned seed = 1;
 
 static unsigned random_below(unsigned limit)
 {
     return (unsigned)rand_r(&seed) % limit;
+}
+
+static bool one_in(unsigned chances)
+{
+    return random_below(chances) == 0;
 }
 
 static void set_id(char id[IDENTITY_SIZE + 1], unsigned number)
@@ -36,34 +43,51 @@ static struct roster *random_roster(struct member_volumes *volumes)
     ck_assert(roster);
     *roster = (struct roster){.log = 1 + random_below(9), .revision = 1, .replicas = 1};
     roster->mode = random_below(MODES);
-    /* A cluster that continues to form would contact etcd. */
-    roster->failover =
-        roster->mode == ROSTER_FORMING || !random_below(4) ? FAILOVER_OFF : FAILOVER_ON;
     set_id(roster->store, 0);
-    /* The ID with the number MACHINES belongs to no machine. */
-    set_id(roster->founder, random_below(2) ? 0 : random_below(MACHINES + 1));
-    for (size_t i = 0, seats = random_below(2) ? ROSTER_SEATS : random_below(ROSTER_SEATS);
-         i < seats; i++)
-        set_id(roster->seats[i], random_below(MACHINES + 1));
+
+    /* A cluster that continues to form would contact etcd. */
+    roster->failover = FAILOVER_ON;
+    if (roster->mode == ROSTER_FORMING || one_in(4))
+        roster->failover = FAILOVER_OFF;
+
+    unsigned founder = LEADER;
+    if (one_in(2))
+        founder = random_below(UNKNOWN_MACHINE + 1);
+    set_id(roster->founder, founder);
+
+    size_t seat_count = ROSTER_SEATS;
+    if (one_in(2))
+        seat_count = random_below(ROSTER_SEATS);
+    for (size_t i = 0; i < seat_count; i++)
+        set_id(roster->seats[i], random_below(UNKNOWN_MACHINE + 1));
+
     for (unsigned i = 0; i < MACHINES; i++) {
-        char name[32];
-        struct roster_machine machine = {.volumes = name, .no_etcd = {random_below(6) ? 0 : 'x'}};
+        char volume_name[32];
+        (void)snprintf(volume_name, sizeof volume_name, "m%u:3001", i);
+        struct roster_machine machine = {.volumes = volume_name};
         set_id(machine.id, i);
         (void)snprintf(machine.address, sizeof machine.address, "m%u:3000", i);
-        (void)snprintf(name, sizeof name, "m%u:3001", i);
-        struct member_volume *volume = member_volumes_add(volumes, name, name, false);
-        ck_assert(volume && roster_put(roster, &machine));
-        volume->responds = random_below(8) != 0;
-        volume->removed = random_below(8) == 0;
+        if (one_in(6))
+            machine.no_etcd[0] = 'x'; /* Any text means that the machine cannot run etcd. */
+        ck_assert(roster_put(roster, &machine));
+
+        struct member_volume *volume =
+            member_volumes_add(volumes, volume_name, volume_name, /*lost=*/false);
+        ck_assert_ptr_nonnull(volume);
+        volume->responds = !one_in(8);
+        volume->removed = one_in(8);
     }
+
     /* The planner then acts on a failure without waiting. */
     ck_assert(roster_set_option(roster, SHARED_DOWN_AFTER, "0"));
+
+    /* A copy succeeds only if the roster can be read back. */
     struct roster *copy = roster_copy(roster);
     roster_free(roster);
     return copy;
 }
 
-/* Returns the status of the leader, which is machine 0. */
+/* Returns the status of the leader, in which a quarter of the members of etcd are unhealthy. */
 static struct json *random_status(void)
 {
     struct buf text = BUF_INIT;
@@ -71,7 +95,7 @@ static struct json *random_status(void)
                     "\"members\":[{\"address\":\"m0:3000\",\"role\":\"writer\"}],\"etcd\":[");
     for (unsigned i = 0; i < MACHINES; i++)
         buf_addf(&text, "%s{\"url\":\"https://m%u:2998\",\"healthy\":%s}", i ? "," : "", i,
-                 random_below(4) ? "true" : "false");
+                 one_in(4) ? "false" : "true");
     buf_adds(&text, "]}}");
     struct json *status = json_parse(buf_text(&text), text.len, NULL);
     buf_free(&text);
@@ -83,11 +107,13 @@ START_TEST(any_readable_roster_leads_to_a_readable_one)
 {
     static struct membership members;
     static struct machine machine = {.members = &members};
-    bool seen[MODES][MODES] = {{false}}, has_moved_seat = false;
-    set_id(members.machine, 0);
+    bool seen[MODES][MODES] = {{false}}; /* The transitions, by the old mode and the new one. */
+    bool has_moved_seat = false;
+    set_id(members.machine, LEADER);
 
     for (unsigned round = 0; round < ROUNDS; round++) {
-        const struct roster *old = members.roster = random_roster(&members.volumes);
+        members.roster = random_roster(&members.volumes);
+        const struct roster *old = members.roster;
         if (!old)
             continue;
 
@@ -95,14 +121,18 @@ START_TEST(any_readable_roster_leads_to_a_readable_one)
         ck_assert(store_status_take(&status, random_status()));
         struct roster *next = roster_copy(old);
         ck_assert(next);
-        planner_decide(&(struct planner){0}, &machine, &status, next);
+
+        struct planner planner = {0};
+        planner_decide(&planner, &machine, &status, next);
+
         /* A copy succeeds only if the roster can be read back. */
         struct roster *stored = roster_copy(next);
         ck_assert(stored);
 
         seen[old->mode][next->mode] = true;
-        has_moved_seat |=
-            old->mode == ROSTER_CLUSTER && memcmp(old->seats, next->seats, sizeof old->seats) != 0;
+        bool seats_differ = memcmp(old->seats, next->seats, sizeof old->seats) != 0;
+        if (old->mode == ROSTER_CLUSTER && seats_differ)
+            has_moved_seat = true;
 
         roster_free(stored);
         roster_free(next);
@@ -111,15 +141,17 @@ START_TEST(any_readable_roster_leads_to_a_readable_one)
     member_volumes_free(&members.volumes);
 
     /* The random rosters have covered the main transitions. */
-    ck_assert(seen[ROSTER_SINGLE][ROSTER_FORMING] && seen[ROSTER_FORMING][ROSTER_SINGLE]);
-    ck_assert(seen[ROSTER_CLUSTER][ROSTER_DISSOLVING] && has_moved_seat);
+    ck_assert(seen[ROSTER_SINGLE][ROSTER_FORMING]);
+    ck_assert(seen[ROSTER_FORMING][ROSTER_SINGLE]);
+    ck_assert(seen[ROSTER_CLUSTER][ROSTER_DISSOLVING]);
+    ck_assert(has_moved_seat);
 }
 END_TEST
 
 int main(void)
 {
     const TTest *const tests[] = {any_readable_roster_leads_to_a_readable_one, NULL};
-    Suite *suite = suite_create("planner");
+    Suite *suite = suite_create("tool_planner");
     suite_case(suite, "planner", tests);
     return suite_run(suite);
 }

@@ -15,18 +15,18 @@
 #include "tools/larder/import/policy_translation.h"
 #include "tools/larder/import/users_canonical.h"
 
-#define READ        ANYONE TO("GetObject")
-#define READ_ANY    ANYONE TO("GetObject" AND "GetObjectVersion")
-#define WRITE       ANYONE TO("PutObject")
-#define OBJECTS     ON("b/*")
-#define IF_UNSIGNED WHEN(IS_UNSIGNED)
-#define LOCAL       IS("IpAddress", "aws:SourceIp", "10.0.0.0/8")
-#define UNKNOWN_KEY IS("StringLike", "jwt:sub", "a")
-#define STORED_TAG  IS("StringLike", "s3:ExistingObjectTag/k", "v")
-#define SENT_TAG    IS("StringLike", "s3:RequestObjectTag/k", "v")
-#define SOURCE      IS("StringNotLike", "s3:x-amz-copy-source", "b/*")
-#define HAS(key)    "," IS("Null", key, "false")
-#define NO_COPY     "," IS("Null", "s3:x-amz-copy-source", "true")
+#define ANYONE_GETS             ANYONE TO("GetObject")
+#define ANYONE_GETS_ANY_VERSION ANYONE TO("GetObject" AND "GetObjectVersion")
+#define ANYONE_PUTS             ANYONE TO("PutObject")
+#define OBJECTS                 ON("b/*")
+#define IF_UNSIGNED             WHEN(IS_UNSIGNED)
+#define FROM_LOCAL_IP           IS("IpAddress", "aws:SourceIp", "10.0.0.0/8")
+#define UNKNOWN_KEY             IS("StringLike", "jwt:sub", "a")
+#define STORED_TAG              IS("StringLike", "s3:ExistingObjectTag/k", "v")
+#define SENT_TAG                IS("StringLike", "s3:RequestObjectTag/k", "v")
+#define FOREIGN_COPY_SOURCE     IS("StringNotLike", "s3:x-amz-copy-source", "b/*")
+#define AND_HAS(key)            "," IS("Null", key, "false")
+#define AND_NO_COPY             "," IS("Null", "s3:x-amz-copy-source", "true")
 
 struct row {
     const char *name, *from; /* `from` has the statements on MinIO. */
@@ -37,18 +37,30 @@ struct row {
 
 static void expect_translation(const struct row *row)
 {
-    SCOPED_BUF from = BUF_INIT, to = BUF_INIT;
-    struct policy_translation out = {0};
-    const char *statements = or_else(row->to, row->from);
+    SCOPED_BUF from = BUF_INIT;
     add_policy(&from, row->from);
-    ck_assert_msg(policy_translate(&from, row->trusts_source_ip, &out), "%s", row->name);
-    const char *policy = buf_text(&out.policy), *notes = buf_text(&out.differences);
-    ck_assert_msg(*statements ? users_canonical_equal(policy, add_policy(&to, statements))
-                              : !*policy,
-                  "%s: %s", row->name, policy);
-    ck_assert_msg(row->note ? strstr(notes, row->note) != NULL : !*notes, "%s: %s", row->name,
-                  notes);
-    ck_assert_msg(out.withholds == (strstr(notes, "withheld") != NULL), "%s", row->name);
+
+    struct policy_translation out = {0};
+    ck_row(policy_translate(&from, row->trusts_source_ip, &out));
+
+    const char *policy = buf_text(&out.policy);
+    const char *statements = or_else(row->to, row->from);
+    if (statements[0]) {
+        SCOPED_BUF expected = BUF_INIT;
+        add_policy(&expected, statements);
+        ck_assert_msg(users_canonical_equal(policy, buf_text(&expected)), "%s: %s", row->name,
+                      policy);
+    } else {
+        ck_assert_msg(policy[0] == '\0', "%s: %s", row->name, policy);
+    }
+
+    const char *notes = buf_text(&out.differences);
+    if (row->note)
+        ck_assert_msg(strstr(notes, row->note), "%s: %s", row->name, notes);
+    else
+        ck_assert_msg(notes[0] == '\0', "%s: %s", row->name, notes);
+    ck_row(out.withholds == (strstr(notes, "withheld") != NULL));
+
     buf_free(&out.policy);
     buf_free(&out.differences);
 }
@@ -59,40 +71,80 @@ static void expect_translation(const struct row *row)
 START_TEST(a_deny_gains_actions_and_an_allow_loses_them)
 {
     static const struct {
+        const char *name;
         const char *actions, *allowed, *denied;
     } rows[] = {
-        {TO("GetObject"), "GetObject", "GetObject" AND "GetObjectVersion"},
+        {.name = "a download",
+         .actions = TO("GetObject"),
+         .allowed = "GetObject",
+         .denied = "GetObject" AND "GetObjectVersion"},
         /* On MinIO, this exact name also covers GetObject, but a pattern for it does not. */
-        {TO("GetObjectVersion"), "GetObject" AND "GetObjectVersion",
-         "GetObject" AND "GetObjectVersion" AND "GetObjectVersionAttributes"},
-        {TO("GetObjectVersio?"), NULL, "GetObjectVersion" AND "GetObjectVersionAttributes"},
-        {TO("*Attributes"), "GetObjectAttributes",
-         "GetObjectAttributes" AND "GetObjectVersionAttributes"},
-        {TO("DeleteObject"), "DeleteObject", "DeleteObject" AND "DeleteObjectVersion"},
-        {TO("DeleteObjectVersion"), NULL, "DeleteObjectVersion"},
-        {TO("GetObjectTagging"), "GetObjectTagging",
-         "GetObjectTagging" AND "GetObjectVersionTagging"},
-        {TO("PutObjectTagging"), "PutObjectTagging",
-         "PutObjectTagging" AND "PutObjectVersionTagging"},
-        {TO("DeleteObjectTagging"), "DeleteObjectTagging",
-         "DeleteObjectTagging" AND "DeleteObjectVersionTagging"},
-        {TO("ListBucket"), "ListBucket", "ListBucket" AND "ListBucketVersions"},
-        {TO("ListBucketVersions"), "ListBucketVersions", "ListBucketVersions"},
-        {TO("*Acl" AND "PutObjectRetention" AND "getobject" AND "[G]etObject"), NULL, NULL},
-        {TO("*BucketPolicy") NOT_TO("Put*" AND "Delete*"), "GetBucketPolicy", "GetBucketPolicy"},
-        {NOT_TO("*Object*" AND "*Bucket*" AND "*Part*" AND "*tion"), "AbortMultipartUpload",
-         "AbortMultipartUpload"},
+        {.name = "a download of a version",
+         .actions = TO("GetObjectVersion"),
+         .allowed = "GetObject" AND "GetObjectVersion",
+         .denied = "GetObject" AND "GetObjectVersion" AND "GetObjectVersionAttributes"},
+        {.name = "a pattern for a download of a version",
+         .actions = TO("GetObjectVersio?"),
+         .allowed = NULL,
+         .denied = "GetObjectVersion" AND "GetObjectVersionAttributes"},
+        {.name = "attributes",
+         .actions = TO("*Attributes"),
+         .allowed = "GetObjectAttributes",
+         .denied = "GetObjectAttributes" AND "GetObjectVersionAttributes"},
+        {.name = "a delete",
+         .actions = TO("DeleteObject"),
+         .allowed = "DeleteObject",
+         .denied = "DeleteObject" AND "DeleteObjectVersion"},
+        {.name = "a delete of a version",
+         .actions = TO("DeleteObjectVersion"),
+         .allowed = NULL,
+         .denied = "DeleteObjectVersion"},
+        {.name = "reading tags",
+         .actions = TO("GetObjectTagging"),
+         .allowed = "GetObjectTagging",
+         .denied = "GetObjectTagging" AND "GetObjectVersionTagging"},
+        {.name = "writing tags",
+         .actions = TO("PutObjectTagging"),
+         .allowed = "PutObjectTagging",
+         .denied = "PutObjectTagging" AND "PutObjectVersionTagging"},
+        {.name = "deleting tags",
+         .actions = TO("DeleteObjectTagging"),
+         .allowed = "DeleteObjectTagging",
+         .denied = "DeleteObjectTagging" AND "DeleteObjectVersionTagging"},
+        {.name = "a listing",
+         .actions = TO("ListBucket"),
+         .allowed = "ListBucket",
+         .denied = "ListBucket" AND "ListBucketVersions"},
+        {.name = "a listing of versions",
+         .actions = TO("ListBucketVersions"),
+         .allowed = "ListBucketVersions",
+         .denied = "ListBucketVersions"},
+        {.name = "actions that match nothing",
+         .actions = TO("*Acl" AND "PutObjectRetention" AND "getobject" AND "[G]etObject"),
+         .allowed = NULL,
+         .denied = NULL},
+        {.name = "both Action and NotAction",
+         .actions = TO("*BucketPolicy") NOT_TO("Put*" AND "Delete*"),
+         .allowed = "GetBucketPolicy",
+         .denied = "GetBucketPolicy"},
+        {.name = "only NotAction",
+         .actions = NOT_TO("*Object*" AND "*Bucket*" AND "*Part*" AND "*tion"),
+         .allowed = "AbortMultipartUpload",
+         .denied = "AbortMultipartUpload"},
     };
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF from = BUF_INIT, to = BUF_INIT;
+        SCOPED_BUF from = BUF_INIT;
+        SCOPED_BUF to = BUF_INIT;
         buf_addf(&from, ALLOW(ANYONE "%s" OBJECTS) DENY(ANYONE "%s" OBJECTS), row->actions,
                  row->actions);
         if (row->allowed)
             buf_addf(&to, ALLOW(ANYONE TO("%s") OBJECTS), row->allowed);
         if (row->denied)
             buf_addf(&to, DENY(ANYONE TO("%s") OBJECTS IF_UNSIGNED), row->denied);
-        expect_translation(&(struct row){row->actions, from.data, .to = buf_text(&to)});
+
+        expect_translation(
+            &(struct row){.name = row->name, .from = from.data, .to = buf_text(&to)});
     }
 }
 END_TEST
@@ -134,14 +186,16 @@ START_TEST(a_wildcard_allows_only_what_minio_has)
                                            "EncryptionConfiguration",
                                            "ReplicationConfiguration"};
 
-    SCOPED_BUF list = BUF_INIT, to = BUF_INIT;
+    SCOPED_BUF list = BUF_INIT;
+    SCOPED_BUF to = BUF_INIT;
     buf_adds(&list, "DeleteBucketPolicy");
     FOR_EACH (name, names)
         buf_addf(&list, AND "%s", *name);
     FOR_EACH (name, settings)
         buf_addf(&list, AND "Get%s" AND "Put%s", *name, *name);
     buf_addf(&to, ALLOW(ANYONE TO("%s") OBJECTS), list.data);
-    expect_translation(&(struct row){"s3:*", ALLOW(ANYONE TO("*") OBJECTS), .to = to.data});
+    expect_translation(
+        &(struct row){.name = "s3:*", .from = ALLOW(ANYONE TO("*") OBJECTS), .to = to.data});
 }
 END_TEST
 
@@ -151,57 +205,84 @@ END_TEST
 START_TEST(a_condition_keeps_minios_result_for_an_absent_key)
 {
     static const struct {
+        const char *name;
         const char *from, *to;
     } rows[] = {
-        {IS("StringLike", "aws:Referer", "a*"), NULL},
-        {IS("StringEquals", "aws:Referer", "*"), NULL},
-        {IS("StringNotLike", "aws:Referer", "a*"), NULL},
-        {IS("StringLike", "aws:Referer", "*"), IS("StringLikeIfExists", "aws:Referer", "*")},
-        {IS("StringEquals", "s3:versionid", ""), IS("StringEqualsIfExists", "s3:versionid", "")},
-        {IS("StringNotEquals", "aws:UserAgent", ""),
-         IS("StringNotEquals", "aws:UserAgent", "") HAS("aws:UserAgent")},
-        {IS("StringLike", "s3:prefix", "*"), NULL},
-        {IS("ForAnyValue:StringLike", "s3:prefix", "a"), IS("StringLike", "s3:prefix", "a")},
-        {IS("ForAllValues:StringLike", "s3:prefix", "a"),
-         IS("StringLikeIfExists", "s3:prefix", "a")},
-        {IS("ForAllValues:StringNotLike", "s3:prefix", "a"),
-         IS("StringNotLike", "s3:prefix", "a") HAS("s3:prefix")},
-        {"'NumericNotEquals':{'s3:max-keys':1}",
-         "'NumericNotEquals':{'s3:max-keys':1}" HAS("s3:max-keys")},
-        {IS("NumericGreaterThanIfExists", "s3:max-keys", "1"), NULL},
-        {IS("DateNotEquals", "aws:CurrentTime", "2027-01-01T00:00:00Z"), NULL},
-        {IS("NotIpAddress", "aws:SourceIp", "10.0.0.1"), NULL},
-        {"'Bool':{'aws:SecureTransport':true},'Null':{'s3:delimiter':true,'aws:EpochTime':false}",
-         NULL},
-        {"'StringLike':{'s3:x-amz-metadata-directive':'a','s3:x-amz-storage-class':'a','s3:x-amz-"
-         "server-side-encryption':'a','s3:x-amz-content-sha256':'a'}",
-         NULL},
+        {.name = "a pattern that needs a value", .from = IS("StringLike", "aws:Referer", "a*")},
+        {.name = "a literal star", .from = IS("StringEquals", "aws:Referer", "*")},
+        {.name = "a negated pattern", .from = IS("StringNotLike", "aws:Referer", "a*")},
+        {.name = "a pattern that matches the empty text",
+         .from = IS("StringLike", "aws:Referer", "*"),
+         .to = IS("StringLikeIfExists", "aws:Referer", "*")},
+        {.name = "equal to the empty text",
+         .from = IS("StringEquals", "s3:versionid", ""),
+         .to = IS("StringEqualsIfExists", "s3:versionid", "")},
+        {.name = "not equal to the empty text",
+         .from = IS("StringNotEquals", "aws:UserAgent", ""),
+         .to = IS("StringNotEquals", "aws:UserAgent", "") AND_HAS("aws:UserAgent")},
+        {.name = "a star for the prefix", .from = IS("StringLike", "s3:prefix", "*")},
+        {.name = "ForAnyValue",
+         .from = IS("ForAnyValue:StringLike", "s3:prefix", "a"),
+         .to = IS("StringLike", "s3:prefix", "a")},
+        {.name = "ForAllValues",
+         .from = IS("ForAllValues:StringLike", "s3:prefix", "a"),
+         .to = IS("StringLikeIfExists", "s3:prefix", "a")},
+        {.name = "a negated ForAllValues",
+         .from = IS("ForAllValues:StringNotLike", "s3:prefix", "a"),
+         .to = IS("StringNotLike", "s3:prefix", "a") AND_HAS("s3:prefix")},
+        {.name = "a negated number",
+         .from = "'NumericNotEquals':{'s3:max-keys':1}",
+         .to = "'NumericNotEquals':{'s3:max-keys':1}" AND_HAS("s3:max-keys")},
+        {.name = "IfExists already", .from = IS("NumericGreaterThanIfExists", "s3:max-keys", "1")},
+        {.name = "a negated date",
+         .from = IS("DateNotEquals", "aws:CurrentTime", "2027-01-01T00:00:00Z")},
+        {.name = "a negated address", .from = IS("NotIpAddress", "aws:SourceIp", "10.0.0.1")},
+        {.name = "Bool and Null",
+         .from = "'Bool':{'aws:SecureTransport':true},'Null':{'s3:delimiter':true,'aws:EpochTime':"
+                 "false}"},
+        {.name = "request headers",
+         .from = "'StringLike':{'s3:x-amz-metadata-directive':'a','s3:x-amz-storage-class':'a','s3:"
+                 "x-amz-"
+                 "server-side-encryption':'a','s3:x-amz-content-sha256':'a'}"},
         /* On MinIO, aws:Referer is never null, so this test of it is always true. */
-        {LOCAL HAS("aws:Referer"), LOCAL},
+        {.name = "a test that is always true",
+         .from = FROM_LOCAL_IP AND_HAS("aws:Referer"),
+         .to = FROM_LOCAL_IP},
         /* MinIO takes these variables for plain text, so "${$}" escapes their dollar signs. */
-        {IS("StringLike", "s3:prefix", "$a/${jwt:sub}${ldap:user}${aws:userid}"),
-         IS("StringLike", "s3:prefix", "$a/${$}{jwt:sub}${$}{ldap:user}${$}{aws:userid}")},
+        {.name = "variables",
+         .from = IS("StringLike", "s3:prefix", "$a/${jwt:sub}${ldap:user}${aws:userid}"),
+         .to = IS("StringLike", "s3:prefix", "$a/${$}{jwt:sub}${$}{ldap:user}${$}{aws:userid}")},
     };
+
+    FOR_EACH (row, rows) {
+        SCOPED_BUF from = BUF_INIT;
+        SCOPED_BUF to = BUF_INIT;
+        buf_addf(&from, ALLOW(ANYONE_GETS OBJECTS WHEN("%s")), row->from);
+        buf_addf(&to, ALLOW(ANYONE_GETS OBJECTS WHEN("%s")), or_else(row->to, row->from));
+        expect_translation(&(struct row){
+            .name = row->name, .from = from.data, .to = to.data, .trusts_source_ip = true});
+    }
+}
+END_TEST
+
+START_TEST(a_condition_on_the_senders_identity_is_limited_to_anonymous_clients)
+{
     static const char *const about_sender[] = {"aws:username",      "aws:userid",
                                                "aws:principaltype", "s3:signatureversion",
                                                "s3:signatureAge",   "s3:authType"};
 
-    FOR_EACH (row, rows) {
-        SCOPED_BUF from = BUF_INIT, to = BUF_INIT;
-        buf_addf(&from, ALLOW(READ OBJECTS WHEN("%s")), row->from);
-        buf_addf(&to, ALLOW(READ OBJECTS WHEN("%s")), or_else(row->to, row->from));
-        expect_translation(&(struct row){row->from, from.data, to.data, .trusts_source_ip = true});
-    }
-
-    /* A condition on the sender's identity is limited to anonymous clients. */
     FOR_EACH (key, about_sender) {
-        SCOPED_BUF from = BUF_INIT, to = BUF_INIT;
-        buf_addf(&from, ALLOW(READ OBJECTS WHEN("'StringEquals':{'%s':'a'}," SOURCE)), *key);
-        buf_addf(&to,
-                 ALLOW(READ OBJECTS WHEN(
-                     "'StringEquals':{'%s':'a','aws:PrincipalType':'Anonymous'}," SOURCE)),
+        SCOPED_BUF from = BUF_INIT;
+        SCOPED_BUF to = BUF_INIT;
+        buf_addf(&from,
+                 ALLOW(ANYONE_GETS OBJECTS WHEN("'StringEquals':{'%s':'a'}," FOREIGN_COPY_SOURCE)),
                  *key);
-        expect_translation(&(struct row){*key, from.data, .to = to.data});
+        buf_addf(
+            &to,
+            ALLOW(ANYONE_GETS OBJECTS WHEN(
+                "'StringEquals':{'%s':'a','aws:PrincipalType':'Anonymous'}," FOREIGN_COPY_SOURCE)),
+            *key);
+        expect_translation(&(struct row){.name = *key, .from = from.data, .to = to.data});
     }
 }
 END_TEST
@@ -209,52 +290,78 @@ END_TEST
 START_TEST(a_statement_never_allows_more_than_on_minio)
 {
     static const struct row rows[] = {
-        {"a plain statement", .from = ALLOW(",'Sid':'Public'" READ OBJECTS)},
-        {"NotResource", .from = ALLOW(READ NOT_ON("b/private/*"))},
-        {"a bare star", ALLOW(",'Principal':'*','Action':'s3:GetObject'" OBJECTS),
-         .to = ALLOW(READ OBJECTS)},
-        {"a Deny of everything", DENY(ANYONE TO("*") OBJECTS),
+        {.name = "a plain statement", .from = ALLOW(",'Sid':'Public'" ANYONE_GETS OBJECTS)},
+        {.name = "NotResource", .from = ALLOW(ANYONE_GETS NOT_ON("b/private/*"))},
+        {.name = "a bare star",
+         .from = ALLOW(",'Principal':'*','Action':'s3:GetObject'" OBJECTS),
+         .to = ALLOW(ANYONE_GETS OBJECTS)},
+        {.name = "a Deny of everything",
+         .from = DENY(ANYONE TO("*") OBJECTS),
          .to = DENY(ANYONE TO("*") OBJECTS IF_UNSIGNED)},
-        {"an unknown effect", "{'Effect':'allow'" WRITE OBJECTS "}",
-         .to = DENY(WRITE OBJECTS IF_UNSIGNED)},
-        {"named users", ALLOW(USER("ann") TO("*") OBJECTS) DENY(USER("ann") TO("*") OBJECTS), "",
+        {.name = "an unknown effect",
+         .from = "{'Effect':'allow'" ANYONE_PUTS OBJECTS "}",
+         .to = DENY(ANYONE_PUTS OBJECTS IF_UNSIGNED)},
+        {.name = "named users",
+         .from = ALLOW(USER("ann") TO("*") OBJECTS) DENY(USER("ann") TO("*") OBJECTS),
+         .to = "",
          .note = "2 was left out, because MinIO ignores"},
-        {"a key that is never absent",
-         ALLOW(READ OBJECTS WHEN("'Null':{'aws:Referer':true,'aws:UserAgent':false}"))
-             DENY(READ OBJECTS WHEN(IS("Null", "aws:Referer", "true") "," UNKNOWN_KEY)),
+        {.name = "a key that is never absent",
+         .from =
+             ALLOW(ANYONE_GETS OBJECTS WHEN("'Null':{'aws:Referer':true,'aws:UserAgent':false}"))
+                 DENY(ANYONE_GETS OBJECTS WHEN(IS("Null", "aws:Referer", "true") "," UNKNOWN_KEY)),
          .to = ""},
-        {"an unknown key", ALLOW(READ OBJECTS WHEN(UNKNOWN_KEY)), "",
+        {.name = "an unknown key",
+         .from = ALLOW(ANYONE_GETS OBJECTS WHEN(UNKNOWN_KEY)),
+         .to = "",
          .note = "1 was left out, because larder cannot evaluate its jwt:sub"},
-        {"an unknown key in a Deny", DENY(WRITE OBJECTS WHEN(UNKNOWN_KEY "," SOURCE)),
-         DENY(WRITE OBJECTS WHEN(SOURCE "," IS_UNSIGNED)), .note = "1 denies more"},
-        {"an unknown operator", ALLOW(READ OBJECTS PROVIDED("BinaryEquals", "s3:prefix", "a")), "",
+        {.name = "an unknown key in a Deny",
+         .from = DENY(ANYONE_PUTS OBJECTS WHEN(UNKNOWN_KEY "," FOREIGN_COPY_SOURCE)),
+         .to = DENY(ANYONE_PUTS OBJECTS WHEN(FOREIGN_COPY_SOURCE "," IS_UNSIGNED)),
+         .note = "1 denies more"},
+        {.name = "an unknown operator",
+         .from = ALLOW(ANYONE_GETS OBJECTS PROVIDED("BinaryEquals", "s3:prefix", "a")),
+         .to = "",
          .note = "BinaryEquals"},
-        {"a tag without a name",
-         ALLOW(READ OBJECTS PROVIDED("StringLike", "s3:ExistingObjectTag/", "a")), "",
+        {.name = "a tag without a name",
+         .from = ALLOW(ANYONE_GETS OBJECTS PROVIDED("StringLike", "s3:ExistingObjectTag/", "a")),
+         .to = "",
          .note = "left out"},
-        {"a variable in a value",
-         ALLOW(READ OBJECTS PROVIDED("StringLike", "s3:prefix", "a','${jwt:a}${aws:Referer}")), "",
+        {.name = "a variable in a value",
+         .from = ALLOW(
+             ANYONE_GETS OBJECTS PROVIDED("StringLike", "s3:prefix", "a','${jwt:a}${aws:Referer}")),
+         .to = "",
          .note = "s3:prefix"},
-        {"two tests that become one",
-         ALLOW(READ OBJECTS WHEN(STORED_TAG
-                                 "," IS("ForAnyValue:StringLike", "s3:RequestObjectTag/k", "w"))),
-         "", .note = "ObjectTag/k"},
-        {"a contradiction",
-         ALLOW(
-             READ OBJECTS WHEN("'Null':{'s3:max-keys':true},'NumericNotEquals':{'s3:max-keys':1}")),
-         "", .note = "s3:max-keys"},
-        {"a contradiction in reverse",
-         ALLOW(
-             READ OBJECTS WHEN("'NumericNotEquals':{'s3:max-keys':1},'Null':{'s3:max-keys':true}")),
-         "", .note = "s3:max-keys"},
-        {"an unset variable", ALLOW(READ ON("b/${aws:username}")),
-         .to = ALLOW(READ ON("b/${$}{aws:username}"))},
-        {"a variable in NotResource", ALLOW(READ NOT_ON("b/${aws:Referer}")), "",
+        {.name = "two tests that become one",
+         .from = ALLOW(ANYONE_GETS OBJECTS WHEN(
+             STORED_TAG "," IS("ForAnyValue:StringLike", "s3:RequestObjectTag/k", "w"))),
+         .to = "",
+         .note = "ObjectTag/k"},
+        {.name = "a contradiction",
+         .from = ALLOW(ANYONE_GETS OBJECTS WHEN(
+             "'Null':{'s3:max-keys':true},'NumericNotEquals':{'s3:max-keys':1}")),
+         .to = "",
+         .note = "s3:max-keys"},
+        {.name = "a contradiction in reverse",
+         .from = ALLOW(ANYONE_GETS OBJECTS WHEN(
+             "'NumericNotEquals':{'s3:max-keys':1},'Null':{'s3:max-keys':true}")),
+         .to = "",
+         .note = "s3:max-keys"},
+        {.name = "an unset variable",
+         .from = ALLOW(ANYONE_GETS ON("b/${aws:username}")),
+         .to = ALLOW(ANYONE_GETS ON("b/${$}{aws:username}"))},
+        {.name = "a variable in NotResource",
+         .from = ALLOW(ANYONE_GETS NOT_ON("b/${aws:Referer}")),
+         .to = "",
          .note = "resources"},
-        {"both kinds of resource", ALLOW(READ OBJECTS NOT_ON("b/a")), "", .note = "resources"},
-        {"no resource", ALLOW(READ), "", .note = "resources"},
-        {"a variable in a Deny", DENY(WRITE ON("b/${aws:Referer}")),
-         DENY(WRITE ",'Resource':'*'" IF_UNSIGNED), .note = "denies more"},
+        {.name = "both kinds of resource",
+         .from = ALLOW(ANYONE_GETS OBJECTS NOT_ON("b/a")),
+         .to = "",
+         .note = "resources"},
+        {.name = "no resource", .from = ALLOW(ANYONE_GETS), .to = "", .note = "resources"},
+        {.name = "a variable in a Deny",
+         .from = DENY(ANYONE_PUTS ON("b/${aws:Referer}")),
+         .to = DENY(ANYONE_PUTS ",'Resource':'*'" IF_UNSIGNED),
+         .note = "denies more"},
     };
 
     FOR_EACH (row, rows)
@@ -262,32 +369,43 @@ START_TEST(a_statement_never_allows_more_than_on_minio)
 }
 END_TEST
 
-#define OF_TAGS                                                                                    \
+#define ANYONE_GETS_OR_DELETES_TAGS                                                                \
     ANYONE TO("GetObjectTagging" AND "GetObjectVersionTagging" AND "DeleteObjectTagging" AND       \
               "DeleteObjectVersionTagging")
 
 /* Whichever key a condition names, MinIO tests the stored tags for downloads and for reading or
  * deleting tags, and otherwise the request's tags. It does not see the tags of a copy's source, so
- * those never allow a copy (NO_COPY). */
+ * those never allow a copy (AND_NO_COPY). */
 START_TEST(both_keys_for_tags_test_the_tags_that_minio_tests)
 {
     static const struct row rows[] = {
-        {"a download", ALLOW(READ_ANY OBJECTS WHEN(SENT_TAG "," LOCAL)),
-         ALLOW(READ_ANY OBJECTS WHEN(STORED_TAG "," LOCAL NO_COPY)), .trusts_source_ip = true},
-        {"stored tags", ALLOW(OF_TAGS OBJECTS WHEN(SENT_TAG)),
-         .to = ALLOW(OF_TAGS OBJECTS WHEN(STORED_TAG))},
-        {"a Deny for stored tags", DENY(OF_TAGS OBJECTS WHEN(SENT_TAG)),
-         .to = DENY(OF_TAGS OBJECTS WHEN(STORED_TAG "," IS_UNSIGNED))},
-        {"both kinds of action",
-         ALLOW(ANYONE TO("GetObject" AND "PutObjectTagging") OBJECTS WHEN(STORED_TAG)),
-         .to = ALLOW(READ OBJECTS WHEN(STORED_TAG NO_COPY))
+        {.name = "a download",
+         .from = ALLOW(ANYONE_GETS_ANY_VERSION OBJECTS WHEN(SENT_TAG "," FROM_LOCAL_IP)),
+         .to =
+             ALLOW(ANYONE_GETS_ANY_VERSION OBJECTS WHEN(STORED_TAG "," FROM_LOCAL_IP AND_NO_COPY)),
+         .trusts_source_ip = true},
+        {.name = "stored tags",
+         .from = ALLOW(ANYONE_GETS_OR_DELETES_TAGS OBJECTS WHEN(SENT_TAG)),
+         .to = ALLOW(ANYONE_GETS_OR_DELETES_TAGS OBJECTS WHEN(STORED_TAG))},
+        {.name = "a Deny for stored tags",
+         .from = DENY(ANYONE_GETS_OR_DELETES_TAGS OBJECTS WHEN(SENT_TAG)),
+         .to = DENY(ANYONE_GETS_OR_DELETES_TAGS OBJECTS WHEN(STORED_TAG "," IS_UNSIGNED))},
+        {.name = "both kinds of action",
+         .from = ALLOW(ANYONE TO("GetObject" AND "PutObjectTagging") OBJECTS WHEN(STORED_TAG)),
+         .to = ALLOW(ANYONE_GETS OBJECTS WHEN(STORED_TAG AND_NO_COPY))
              ALLOW(ANYONE TO("PutObjectTagging") OBJECTS WHEN(SENT_TAG))},
-        {"a Deny covers every copy", DENY(READ OBJECTS WHEN(SENT_TAG "," SOURCE)),
-         .to = DENY(READ_ANY OBJECTS WHEN(STORED_TAG "," SOURCE "," IS_UNSIGNED))
-             DENY(READ_ANY OBJECTS WHEN(IS_UNSIGNED HAS("s3:x-amz-copy-source")))},
-        {"a download that tests the source", ALLOW(READ OBJECTS WHEN(SOURCE "," STORED_TAG)), "",
+        {.name = "a Deny covers every copy",
+         .from = DENY(ANYONE_GETS OBJECTS WHEN(SENT_TAG "," FOREIGN_COPY_SOURCE)),
+         .to = DENY(ANYONE_GETS_ANY_VERSION OBJECTS WHEN(STORED_TAG "," FOREIGN_COPY_SOURCE
+                                                                    "," IS_UNSIGNED))
+             DENY(ANYONE_GETS_ANY_VERSION OBJECTS WHEN(
+                 IS_UNSIGNED AND_HAS("s3:x-amz-copy-source")))},
+        {.name = "a download that tests the source",
+         .from = ALLOW(ANYONE_GETS OBJECTS WHEN(FOREIGN_COPY_SOURCE "," STORED_TAG)),
+         .to = "",
          .note = "copy-source"},
-        {"an upload that tests the source", .from = ALLOW(WRITE OBJECTS WHEN(SOURCE "," SENT_TAG))},
+        {.name = "an upload that tests the source",
+         .from = ALLOW(ANYONE_PUTS OBJECTS WHEN(FOREIGN_COPY_SOURCE "," SENT_TAG))},
     };
 
     FOR_EACH (row, rows)
@@ -295,36 +413,54 @@ START_TEST(both_keys_for_tags_test_the_tags_that_minio_tests)
 }
 END_TEST
 
-#define LOCAL_DENY(on) DENY(WRITE on WHEN(LOCAL))
-#define TRANSLATED(on) DENY(WRITE on WHEN(LOCAL "," IS_UNSIGNED))
+#define LOCAL_DENY(on)            DENY(ANYONE_PUTS on WHEN(FROM_LOCAL_IP))
+#define TRANSLATED_LOCAL_DENY(on) DENY(ANYONE_PUTS on WHEN(FROM_LOCAL_IP "," IS_UNSIGNED))
 
 /* Unless aws:SourceIp is trusted, an Allow is left out if it tests the address, or if a Deny that
  * may limit it does. A number in a note is the position of the statement. */
 START_TEST(an_allow_that_depends_on_addresses_is_withheld)
 {
     static const struct row rows[] = {
-        {"its own condition", ALLOW(READ OBJECTS) ALLOW(READ OBJECTS WHEN(LOCAL "," SOURCE)),
-         ALLOW(READ OBJECTS), .note = "2 was withheld"},
-        {"trusted addresses", ALLOW(WRITE OBJECTS) LOCAL_DENY(OBJECTS),
-         ALLOW(WRITE OBJECTS) TRANSLATED(OBJECTS), .trusts_source_ip = true},
-        {"an earlier Deny", LOCAL_DENY(ON("b/a")) ALLOW(WRITE OBJECTS), TRANSLATED(ON("b/a")),
+        {.name = "its own condition",
+         .from = ALLOW(ANYONE_GETS OBJECTS)
+             ALLOW(ANYONE_GETS OBJECTS WHEN(FROM_LOCAL_IP "," FOREIGN_COPY_SOURCE)),
+         .to = ALLOW(ANYONE_GETS OBJECTS),
          .note = "2 was withheld"},
-        {"a later resource",
-         ALLOW(WRITE ON("b/x','arn:aws:s3:::b/a")) LOCAL_DENY(ON("b/y','arn:aws:s3:::b/a")),
-         TRANSLATED(ON("b/y','arn:aws:s3:::b/a")), .note = "withheld"},
-        {"another action", ALLOW(READ OBJECTS) LOCAL_DENY(OBJECTS),
-         .to = ALLOW(READ OBJECTS) TRANSLATED(OBJECTS)},
-        {"another folder", ALLOW(WRITE ON("b/x*")) LOCAL_DENY(ON("b/y*")),
-         .to = ALLOW(WRITE ON("b/x*")) TRANSLATED(ON("b/y*"))},
-        {"a Deny with NotResource", ALLOW(WRITE OBJECTS) LOCAL_DENY(NOT_ON("b/a")),
-         TRANSLATED(NOT_ON("b/a")), .note = "withheld"},
-        {"an Allow with NotResource", ALLOW(WRITE NOT_ON("b/a")) LOCAL_DENY(OBJECTS),
-         TRANSLATED(OBJECTS), .note = "withheld"},
-        {"a Deny with a variable", ALLOW(WRITE ON("b/a")) LOCAL_DENY(ON("b/${aws:Referer}")),
-         TRANSLATED(",'Resource':'*'"), .note = "withheld"},
-        {"a Deny without effect",
-         ALLOW(WRITE OBJECTS) DENY(WRITE OBJECTS WHEN(LOCAL ",'Null':{'aws:Referer':true}")),
-         .to = ALLOW(WRITE OBJECTS)},
+        {.name = "trusted addresses",
+         .from = ALLOW(ANYONE_PUTS OBJECTS) LOCAL_DENY(OBJECTS),
+         .to = ALLOW(ANYONE_PUTS OBJECTS) TRANSLATED_LOCAL_DENY(OBJECTS),
+         .trusts_source_ip = true},
+        {.name = "an earlier Deny",
+         .from = LOCAL_DENY(ON("b/a")) ALLOW(ANYONE_PUTS OBJECTS),
+         .to = TRANSLATED_LOCAL_DENY(ON("b/a")),
+         .note = "2 was withheld"},
+        {.name = "a later resource",
+         .from = ALLOW(ANYONE_PUTS ON("b/x','arn:aws:s3:::b/a"))
+             LOCAL_DENY(ON("b/y','arn:aws:s3:::b/a")),
+         .to = TRANSLATED_LOCAL_DENY(ON("b/y','arn:aws:s3:::b/a")),
+         .note = "withheld"},
+        {.name = "another action",
+         .from = ALLOW(ANYONE_GETS OBJECTS) LOCAL_DENY(OBJECTS),
+         .to = ALLOW(ANYONE_GETS OBJECTS) TRANSLATED_LOCAL_DENY(OBJECTS)},
+        {.name = "another folder",
+         .from = ALLOW(ANYONE_PUTS ON("b/x*")) LOCAL_DENY(ON("b/y*")),
+         .to = ALLOW(ANYONE_PUTS ON("b/x*")) TRANSLATED_LOCAL_DENY(ON("b/y*"))},
+        {.name = "a Deny with NotResource",
+         .from = ALLOW(ANYONE_PUTS OBJECTS) LOCAL_DENY(NOT_ON("b/a")),
+         .to = TRANSLATED_LOCAL_DENY(NOT_ON("b/a")),
+         .note = "withheld"},
+        {.name = "an Allow with NotResource",
+         .from = ALLOW(ANYONE_PUTS NOT_ON("b/a")) LOCAL_DENY(OBJECTS),
+         .to = TRANSLATED_LOCAL_DENY(OBJECTS),
+         .note = "withheld"},
+        {.name = "a Deny with a variable",
+         .from = ALLOW(ANYONE_PUTS ON("b/a")) LOCAL_DENY(ON("b/${aws:Referer}")),
+         .to = TRANSLATED_LOCAL_DENY(",'Resource':'*'"),
+         .note = "withheld"},
+        {.name = "a Deny without effect",
+         .from = ALLOW(ANYONE_PUTS OBJECTS)
+             DENY(ANYONE_PUTS OBJECTS WHEN(FROM_LOCAL_IP ",'Null':{'aws:Referer':true}")),
+         .to = ALLOW(ANYONE_PUTS OBJECTS)},
     };
 
     FOR_EACH (row, rows)
@@ -337,33 +473,65 @@ START_TEST(patterns_overlap_unless_their_starts_differ)
     static const struct {
         const char *first, *second;
         bool overlap;
-    } rows[] = {{"a", "a", true},   {"a*", "a", true},   {"a*", "abc*", true},
-                {"a?", "ab", true}, {"a", "ab*", false}, {"ab*", "ac*", false}};
-    FOR_EACH (row, rows)
-        ck_assert_msg(patterns_may_overlap(row->first, row->second) == row->overlap &&
-                          patterns_may_overlap(row->second, row->first) == row->overlap,
-                      "%s %s", row->first, row->second);
+    } rows[] = {
+        {.first = "a", .second = "a", .overlap = true},
+        {.first = "a*", .second = "a", .overlap = true},
+        {.first = "a*", .second = "abc*", .overlap = true},
+        {.first = "a?", .second = "ab", .overlap = true},
+        {.first = "a", .second = "ab*", .overlap = false},
+        {.first = "ab*", .second = "ac*", .overlap = false},
+    };
+
+    FOR_EACH (row, rows) {
+        bool forward = patterns_may_overlap(row->first, row->second);
+        bool backward = patterns_may_overlap(row->second, row->first);
+        ck_assert_msg(forward == row->overlap, "%s %s", row->first, row->second);
+        ck_assert_msg(backward == row->overlap, "%s %s", row->second, row->first);
+    }
 }
 END_TEST
 
-/* The translation has space for 31 conditions in a statement, apart from two that it adds
+/* The translation has space for this many conditions in a statement, apart from two that it adds
  * itself. */
-START_TEST(an_allow_with_too_many_conditions_is_left_out)
+enum { MOST_CONDITIONS = 31 };
+
+static void add_allow_with_conditions(struct buf *statement, int count)
 {
     SCOPED_BUF keys = BUF_INIT;
-    for (int count = 1; count <= 32; count++) {
-        SCOPED_BUF from = BUF_INIT;
-        buf_addf(&keys, ",'s3:RequestObjectTag/%d':'v'", count);
-        buf_addf(&from, ALLOW(WRITE OBJECTS WHEN("'StringLike':{%s}")), keys.data + 1);
-        expect_translation(&(struct row){"many tags", from.data, count < 32 ? NULL : "",
-                                         .note = count < 32 ? NULL : "left out"});
+    for (int number = 1; number <= count; number++) {
+        if (number > 1)
+            buf_addc(&keys, ',');
+        buf_addf(&keys, "'s3:RequestObjectTag/%d':'v'", number);
     }
+    buf_addf(statement, ALLOW(ANYONE_PUTS OBJECTS WHEN("'StringLike':{%s}")), buf_text(&keys));
+}
+
+START_TEST(an_allow_with_up_to_the_most_conditions_is_unchanged)
+{
+    for (int count = 1; count <= MOST_CONDITIONS; count++) {
+        SCOPED_BUF from = BUF_INIT;
+        add_allow_with_conditions(&from, count);
+        expect_translation(&(struct row){.name = "many tags", .from = from.data});
+    }
+}
+END_TEST
+
+START_TEST(an_allow_with_too_many_conditions_is_left_out)
+{
+    SCOPED_BUF from = BUF_INIT;
+    add_allow_with_conditions(&from, MOST_CONDITIONS + 1);
+
+    expect_translation(
+        &(struct row){.name = "too many tags", .from = from.data, .to = "", .note = "left out"});
 }
 END_TEST
 
 /* --- Warnings --- */
 
+enum policy_owner { OF_BUCKET, OF_USER };
+
 struct warnings {
+    const char *name;
     const char *statements;
     const char *topics; /* A phrase from each expected line, separated by commas. */
 };
@@ -381,117 +549,229 @@ struct warnings {
  *   on tags    requests under a condition on tags
  *   lack       requests that lack a value which a condition tests
  */
-static void expect_warnings(const struct warnings *row, bool is_of_user)
+static void expect_warnings(const struct warnings *row, enum policy_owner owner)
 {
     static const char *const topics[] = {"versions", "missing", "with tags", "tagged",
                                          "lock",     "ACLs",    "on tags",   "lack"};
-    SCOPED_BUF text = BUF_INIT, lines = BUF_INIT, found = BUF_INIT;
-    /* A user has a list of policies. Here, an empty policy precedes the row's. */
-    add_json(&text, is_of_user ? "[{'Statement':[]}," : "");
-    add_policy(&text, row->statements);
-    add_json(&text, is_of_user ? "]" : "");
-    ck_assert(policy_name_refusals(&text, is_of_user, "safe,vault,", &lines));
+
+    SCOPED_BUF text = BUF_INIT;
+    if (owner == OF_USER) {
+        /* A user has a list of policies. Here, an empty policy precedes the row's. */
+        add_json(&text, "[{'Statement':[]},");
+        add_policy(&text, row->statements);
+        add_json(&text, "]");
+    } else {
+        add_policy(&text, row->statements);
+    }
+
+    const char *locked_buckets = "safe,vault,";
+    SCOPED_BUF lines = BUF_INIT;
+    ck_assert(policy_name_refusals(&text, owner == OF_USER, locked_buckets, &lines));
+
+    SCOPED_BUF found = BUF_INIT;
     FOR_EACH (topic, topics)
         if (strstr(buf_text(&lines), *topic))
             buf_addf(&found, "%s%s", found.len ? ", " : "", *topic);
-    ck_assert_msg(!strcmp(buf_text(&found), row->topics), "%s: %s", row->statements,
-                  buf_text(&found));
+    ck_assert_msg(!strcmp(buf_text(&found), row->topics), "%s: %s", row->name, buf_text(&found));
 }
 
 START_TEST(the_refusals_of_anonymous_requests_are_named)
 {
-#define LIST    ANYONE TO("List*")
-#define GET_ALL ALLOW(ANYONE TO("GetObject*") OBJECTS)
+#define ANYONE_LISTS   ANYONE TO("List*")
+#define ALLOW_ALL_GETS ALLOW(ANYONE TO("GetObject*") OBJECTS)
     static const struct warnings rows[] = {
-        {ALLOW(USER("ann") TO("*") ON("*")), ""},
-        {ALLOW(READ OBJECTS), "versions, missing"},
-        {ALLOW(READ NOT_ON("b/a")), "versions, missing"},
-        {ALLOW(READ ON("b*")), "versions, missing"},
-        {ALLOW(READ ON("b")), ""},
-        {GET_ALL ALLOW(LIST ON("b")), ""},
-        {GET_ALL ALLOW(LIST OBJECTS), "missing"},
-        {GET_ALL ALLOW(LIST ON("b") WHEN(LOCAL)), "missing"},
-        {GET_ALL ALLOW(LIST ON("b")) DENY(ANYONE TO("*") ON("b")), "missing"},
-        {GET_ALL ALLOW(LIST ON("b")) DENY(ANYONE TO("*") OBJECTS), ""},
-        {ALLOW(ANYONE TO("GetObject*" AND "List*") OBJECTS), "missing"},
-        {ALLOW(ANYONE TO("ListBucket") ON("b")), "versions"},
-        {ALLOW(ANYONE TO("ListBucket") ON("b")) ALLOW(ANYONE TO("ListBucketVersions") ON("b")), ""},
-        {ALLOW(ANYONE TO("DeleteObject") OBJECTS) ALLOW(ANYONE TO("DeleteObjectVersion") OBJECTS),
-         "versions"},
-        {ALLOW(ANYONE TO("DeleteObjectVersion") OBJECTS), ""},
-        {DENY(LIST ON("b")), ""},
-        {ALLOW(WRITE OBJECTS), "with tags, tagged"},
-        {ALLOW(ANYONE TO("PutObject*") ON("vault/*") WHEN(SENT_TAG)), "tagged, lock, on tags"},
-        {ALLOW(ANYONE TO("PutObjectRetention") ON("safe/*")), "lock"},
-        {ALLOW(ANYONE TO("GetBucket*") ON("b")), "ACLs"},
-        {ALLOW(LIST ON("b") PROVIDED("Null", "s3:versionid", "false")), "versions"},
+        {.name = "a named user", .statements = ALLOW(USER("ann") TO("*") ON("*")), .topics = ""},
+        {.name = "downloads",
+         .statements = ALLOW(ANYONE_GETS OBJECTS),
+         .topics = "versions, missing"},
+        {.name = "downloads with NotResource",
+         .statements = ALLOW(ANYONE_GETS NOT_ON("b/a")),
+         .topics = "versions, missing"},
+        {.name = "downloads with a pattern for the bucket",
+         .statements = ALLOW(ANYONE_GETS ON("b*")),
+         .topics = "versions, missing"},
+        {.name = "downloads on the bucket itself",
+         .statements = ALLOW(ANYONE_GETS ON("b")),
+         .topics = ""},
+        {.name = "downloads and listings",
+         .statements = ALLOW_ALL_GETS ALLOW(ANYONE_LISTS ON("b")),
+         .topics = ""},
+        {.name = "listings on the objects",
+         .statements = ALLOW_ALL_GETS ALLOW(ANYONE_LISTS OBJECTS),
+         .topics = "missing"},
+        {.name = "listings under a condition",
+         .statements = ALLOW_ALL_GETS ALLOW(ANYONE_LISTS ON("b") WHEN(FROM_LOCAL_IP)),
+         .topics = "missing"},
+        {.name = "listings are denied",
+         .statements = ALLOW_ALL_GETS ALLOW(ANYONE_LISTS ON("b")) DENY(ANYONE TO("*") ON("b")),
+         .topics = "missing"},
+        {.name = "a Deny on the objects",
+         .statements = ALLOW_ALL_GETS ALLOW(ANYONE_LISTS ON("b")) DENY(ANYONE TO("*") OBJECTS),
+         .topics = ""},
+        {.name = "one statement on the objects",
+         .statements = ALLOW(ANYONE TO("GetObject*" AND "List*") OBJECTS),
+         .topics = "missing"},
+        {.name = "ListBucket alone",
+         .statements = ALLOW(ANYONE TO("ListBucket") ON("b")),
+         .topics = "versions"},
+        {.name = "both listings",
+         .statements =
+             ALLOW(ANYONE TO("ListBucket") ON("b")) ALLOW(ANYONE TO("ListBucketVersions") ON("b")),
+         .topics = ""},
+        {.name = "both deletes",
+         .statements = ALLOW(ANYONE TO("DeleteObject") OBJECTS)
+             ALLOW(ANYONE TO("DeleteObjectVersion") OBJECTS),
+         .topics = "versions"},
+        {.name = "only deletes of versions",
+         .statements = ALLOW(ANYONE TO("DeleteObjectVersion") OBJECTS),
+         .topics = ""},
+        {.name = "only a Deny", .statements = DENY(ANYONE_LISTS ON("b")), .topics = ""},
+        {.name = "uploads",
+         .statements = ALLOW(ANYONE_PUTS OBJECTS),
+         .topics = "with tags, tagged"},
+        {.name = "tagged uploads to a locked bucket",
+         .statements = ALLOW(ANYONE TO("PutObject*") ON("vault/*") WHEN(SENT_TAG)),
+         .topics = "tagged, lock, on tags"},
+        {.name = "retention in a locked bucket",
+         .statements = ALLOW(ANYONE TO("PutObjectRetention") ON("safe/*")),
+         .topics = "lock"},
+        {.name = "reading the bucket's settings",
+         .statements = ALLOW(ANYONE TO("GetBucket*") ON("b")),
+         .topics = "ACLs"},
+        {.name = "a condition on the version",
+         .statements = ALLOW(ANYONE_LISTS ON("b") PROVIDED("Null", "s3:versionid", "false")),
+         .topics = "versions"},
     };
 
     FOR_EACH (row, rows)
-        expect_warnings(row, false);
+        expect_warnings(row, OF_BUCKET);
 }
 END_TEST
 
 START_TEST(the_refusals_of_a_users_requests_are_named)
 {
-#define ALL            TO("*") ON("*")
-#define EXCEPT(action) ALLOW(ALL) DENY(TO(action) ON("*"))
+#define EVERYTHING               TO("*") ON("*")
+#define ALLOW_ALL_EXCEPT(action) ALLOW(EVERYTHING) DENY(TO(action) ON("*"))
     static const struct warnings rows[] = {
-        {ALLOW(ALL), ""},
-        {ALLOW(TO("GetObject" AND "PutObject" AND "ListBucket") OBJECTS), ""},
-        {EXCEPT("DeleteObject"), ""},
-        {EXCEPT("GetObjectVersionTagging"), "versions"},
-        {DENY(TO("GetObjectVersionTagging") ON("*")), ""},
-        {ALLOW(NOT_TO("DeleteObjectVersion") ON("*")), "versions"},
-        {EXCEPT("ListBucket"), "versions"},
-        {EXCEPT("GetObjectAttributes"), "versions"},
-        {EXCEPT("GetObject"), "versions, ACLs"},
-        {EXCEPT("PutObjectLegalHold"), "lock"},
-        {EXCEPT("PutObjectRetention"), "lock"},
-        {ALLOW(TO("PutObject") ON("vault/a*")), "lock"},
-        {ALLOW(TO("PutObject") ON("vaults/*")), ""},
-        {EXCEPT("GetBucketAcl"), "ACLs"},
-        {EXCEPT("GetObjectAcl"), "ACLs"},
-        {EXCEPT("PutBucketAcl"), "ACLs"},
-        {EXCEPT("PutObjectAcl"), "ACLs"},
-        {EXCEPT("GetBucketLogging"), "ACLs"},
-        {EXCEPT("GetBucketWebsite"), "ACLs"},
-        {EXCEPT("GetBucketRequestPayment"), "ACLs"},
-        {EXCEPT("GetAccelerateConfiguration"), "ACLs"},
-        {ALLOW(TO("*") ON("b")), "ACLs"},
-        {ALLOW(TO("*") OBJECTS), ""},
-        {ALLOW(TO("GetBucketPolicy") OBJECTS), "ACLs"},
-        {ALLOW(TO("GetBucketPolicy") ON("b/a*")), ""},
-        {ALLOW(READ OBJECTS WHEN(STORED_TAG "," LOCAL)), "on tags"},
-        {ALLOW(READ OBJECTS PROVIDED("StringLike", "aws:Referer", "*")), "lack"},
-        {ALLOW(READ OBJECTS PROVIDED("StringNotLike", "aws:Referer", "a")), ""},
-        {ALLOW(READ OBJECTS PROVIDED("ForAnyValue:StringLike", "aws:Referer", "*")), ""},
-        {ALLOW(READ OBJECTS PROVIDED("StringLike", "s3:authType", "*")), ""},
-        {DENY(READ OBJECTS PROVIDED("StringLike", "aws:Referer", "*")), ""},
-        {DENY(READ OBJECTS PROVIDED("Null", "aws:UserAgent", "true")), "lack"},
-        {DENY(READ OBJECTS PROVIDED("Null", "s3:max-keys", "true")), ""},
-        {DENY(READ OBJECTS PROVIDED("NumericNotEquals", "s3:max-keys", "1")), "lack"},
+        {.name = "everything", .statements = ALLOW(EVERYTHING), .topics = ""},
+        {.name = "the usual actions",
+         .statements = ALLOW(TO("GetObject" AND "PutObject" AND "ListBucket") OBJECTS),
+         .topics = ""},
+        {.name = "no deletes", .statements = ALLOW_ALL_EXCEPT("DeleteObject"), .topics = ""},
+        {.name = "no tags of versions",
+         .statements = ALLOW_ALL_EXCEPT("GetObjectVersionTagging"),
+         .topics = "versions"},
+        {.name = "only a Deny",
+         .statements = DENY(TO("GetObjectVersionTagging") ON("*")),
+         .topics = ""},
+        {.name = "NotAction for deleting versions",
+         .statements = ALLOW(NOT_TO("DeleteObjectVersion") ON("*")),
+         .topics = "versions"},
+        {.name = "no listings", .statements = ALLOW_ALL_EXCEPT("ListBucket"), .topics = "versions"},
+        {.name = "no attributes",
+         .statements = ALLOW_ALL_EXCEPT("GetObjectAttributes"),
+         .topics = "versions"},
+        {.name = "no downloads",
+         .statements = ALLOW_ALL_EXCEPT("GetObject"),
+         .topics = "versions, ACLs"},
+        {.name = "no legal holds",
+         .statements = ALLOW_ALL_EXCEPT("PutObjectLegalHold"),
+         .topics = "lock"},
+        {.name = "no retention",
+         .statements = ALLOW_ALL_EXCEPT("PutObjectRetention"),
+         .topics = "lock"},
+        {.name = "uploads to a locked bucket",
+         .statements = ALLOW(TO("PutObject") ON("vault/a*")),
+         .topics = "lock"},
+        {.name = "uploads to a bucket with a longer name",
+         .statements = ALLOW(TO("PutObject") ON("vaults/*")),
+         .topics = ""},
+        {.name = "no reading of the bucket's ACL",
+         .statements = ALLOW_ALL_EXCEPT("GetBucketAcl"),
+         .topics = "ACLs"},
+        {.name = "no reading of an object's ACL",
+         .statements = ALLOW_ALL_EXCEPT("GetObjectAcl"),
+         .topics = "ACLs"},
+        {.name = "no writing of the bucket's ACL",
+         .statements = ALLOW_ALL_EXCEPT("PutBucketAcl"),
+         .topics = "ACLs"},
+        {.name = "no writing of an object's ACL",
+         .statements = ALLOW_ALL_EXCEPT("PutObjectAcl"),
+         .topics = "ACLs"},
+        {.name = "no logging",
+         .statements = ALLOW_ALL_EXCEPT("GetBucketLogging"),
+         .topics = "ACLs"},
+        {.name = "no website",
+         .statements = ALLOW_ALL_EXCEPT("GetBucketWebsite"),
+         .topics = "ACLs"},
+        {.name = "no request payment",
+         .statements = ALLOW_ALL_EXCEPT("GetBucketRequestPayment"),
+         .topics = "ACLs"},
+        {.name = "no acceleration",
+         .statements = ALLOW_ALL_EXCEPT("GetAccelerateConfiguration"),
+         .topics = "ACLs"},
+        {.name = "everything on the bucket",
+         .statements = ALLOW(TO("*") ON("b")),
+         .topics = "ACLs"},
+        {.name = "everything on the objects", .statements = ALLOW(TO("*") OBJECTS), .topics = ""},
+        {.name = "reading the policy, on all objects",
+         .statements = ALLOW(TO("GetBucketPolicy") OBJECTS),
+         .topics = "ACLs"},
+        {.name = "reading the policy, on some objects",
+         .statements = ALLOW(TO("GetBucketPolicy") ON("b/a*")),
+         .topics = ""},
+        {.name = "a condition on tags",
+         .statements = ALLOW(ANYONE_GETS OBJECTS WHEN(STORED_TAG "," FROM_LOCAL_IP)),
+         .topics = "on tags"},
+        {.name = "an Allow for any referer",
+         .statements = ALLOW(ANYONE_GETS OBJECTS PROVIDED("StringLike", "aws:Referer", "*")),
+         .topics = "lack"},
+        {.name = "an Allow with a negated pattern",
+         .statements = ALLOW(ANYONE_GETS OBJECTS PROVIDED("StringNotLike", "aws:Referer", "a")),
+         .topics = ""},
+        {.name = "an Allow with ForAnyValue",
+         .statements =
+             ALLOW(ANYONE_GETS OBJECTS PROVIDED("ForAnyValue:StringLike", "aws:Referer", "*")),
+         .topics = ""},
+        {.name = "an Allow for any type of signature",
+         .statements = ALLOW(ANYONE_GETS OBJECTS PROVIDED("StringLike", "s3:authType", "*")),
+         .topics = ""},
+        {.name = "a Deny for any referer",
+         .statements = DENY(ANYONE_GETS OBJECTS PROVIDED("StringLike", "aws:Referer", "*")),
+         .topics = ""},
+        {.name = "a Deny without a user agent",
+         .statements = DENY(ANYONE_GETS OBJECTS PROVIDED("Null", "aws:UserAgent", "true")),
+         .topics = "lack"},
+        {.name = "a Deny without max-keys",
+         .statements = DENY(ANYONE_GETS OBJECTS PROVIDED("Null", "s3:max-keys", "true")),
+         .topics = ""},
+        {.name = "a Deny with a negated number",
+         .statements = DENY(ANYONE_GETS OBJECTS PROVIDED("NumericNotEquals", "s3:max-keys", "1")),
+         .topics = "lack"},
     };
 
     FOR_EACH (row, rows)
-        expect_warnings(row, true);
+        expect_warnings(row, OF_USER);
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_deny_gains_actions_and_an_allow_loses_them,
-                                  a_wildcard_allows_only_what_minio_has,
-                                  a_condition_keeps_minios_result_for_an_absent_key,
-                                  a_statement_never_allows_more_than_on_minio,
-                                  both_keys_for_tags_test_the_tags_that_minio_tests,
-                                  an_allow_that_depends_on_addresses_is_withheld,
-                                  patterns_overlap_unless_their_starts_differ,
-                                  an_allow_with_too_many_conditions_is_left_out,
-                                  the_refusals_of_anonymous_requests_are_named,
-                                  the_refusals_of_a_users_requests_are_named,
-                                  NULL};
-    Suite *suite = suite_create("policy_translation");
+    const TTest *const tests[] = {
+        a_deny_gains_actions_and_an_allow_loses_them,
+        a_wildcard_allows_only_what_minio_has,
+        a_condition_keeps_minios_result_for_an_absent_key,
+        a_condition_on_the_senders_identity_is_limited_to_anonymous_clients,
+        a_statement_never_allows_more_than_on_minio,
+        both_keys_for_tags_test_the_tags_that_minio_tests,
+        an_allow_that_depends_on_addresses_is_withheld,
+        patterns_overlap_unless_their_starts_differ,
+        an_allow_with_up_to_the_most_conditions_is_unchanged,
+        an_allow_with_too_many_conditions_is_left_out,
+        the_refusals_of_anonymous_requests_are_named,
+        the_refusals_of_a_users_requests_are_named,
+        NULL};
+    Suite *suite = suite_create("tool_policy_translation");
     suite_case(suite, "policy_translation", tests);
     return suite_run(suite);
 }

@@ -11,12 +11,13 @@
 #include "tools/larder/api/buckets/public_policy.h"
 #include "tools/larder/import/users_canonical.h"
 
-#define OBJECTS   ON("b/*")
-#define DOWNLOADS TO("GetObject") OBJECTS
-#define OPEN      ALLOW(ANYONE DOWNLOADS)
-#define OWN_ID    ",'Sid':'LarderPublicDownloads'"
-#define OWN       ALLOW(OWN_ID ",'Principal':'*'" DOWNLOADS) /* The statement that larder adds. */
-#define IF_LOCAL  PROVIDED("IpAddress", "aws:SourceIp", "10.0.0.1")
+#define OBJECTS         ON("b/*")
+#define DOWNLOADS       TO("GetObject") OBJECTS
+#define ALLOW_DOWNLOADS ALLOW(ANYONE DOWNLOADS)
+#define LARDERS_SID     ",'Sid':'LarderPublicDownloads'"
+#define LARDERS_STATEMENT                                                                          \
+    ALLOW(LARDERS_SID ",'Principal':'*'" DOWNLOADS) /* The statement that larder adds. */
+#define IF_LOCAL PROVIDED("IpAddress", "aws:SourceIp", "10.0.0.1")
 
 static struct json *parse(const char *statements)
 {
@@ -27,13 +28,23 @@ static struct json *parse(const char *statements)
     return policy;
 }
 
-/* Opens (`on`) or closes the bucket, and checks that the policy then has the statements `to`. */
-static void expect_change(const char *name, const struct json *policy, bool on, const char *to)
+enum change { CLOSE, OPEN };
+
+/* Opens or closes the bucket, and checks that the policy then has exactly these statements. */
+static void expect_change(const char *name, const struct json *policy, enum change change,
+                          const char *statements)
 {
-    SCOPED_BUF out = BUF_INIT, wanted = BUF_INIT;
-    public_policy_write(&out, policy, "b", on);
-    ck_assert_msg(*to ? users_canonical_equal(buf_text(&out), add_policy(&wanted, to)) : !out.len,
-                  "%s: %s", name, buf_text(&out));
+    SCOPED_BUF written = BUF_INIT;
+    public_policy_write(&written, policy, "b", change == OPEN);
+
+    if (statements[0] == '\0') {
+        ck_assert_msg(written.len == 0, "%s: %s", name, buf_text(&written));
+        return;
+    }
+    SCOPED_BUF expected = BUF_INIT;
+    add_policy(&expected, statements);
+    ck_assert_msg(users_canonical_equal(buf_text(&written), buf_text(&expected)), "%s: %s", name,
+                  buf_text(&written));
 }
 
 START_TEST(public_downloads_are_recognized_and_closed)
@@ -41,128 +52,225 @@ START_TEST(public_downloads_are_recognized_and_closed)
     static const struct {
         const char *name, *statements;
         bool is_public;
-        const char *closed; /* The statements after closing, or NULL if nothing changes. */
+        const char *after_closing; /* The remaining statements, or NULL if nothing changes. */
     } rows[] = {
-        {"larder's own", OWN, true, ""},
-        {"another spelling",
-         ALLOW(",'Principal':{'CanonicalUser':'*'},'Action':'S3:getobject*'" ON("b*")), true, ""},
-        {"mc's downloads",
-         ALLOW(ANYONE TO("GetBucketLocation" AND "ListBucket" AND "ListBucketVersions") ON("b"))
-             OPEN,
-         true, ""},
-        {"mc's folder",
-         ALLOW(ANYONE TO("ListBucket") ON("b") PROVIDED("StringEquals", "s3:prefix", "a"))
-             ALLOW(ANYONE TO("GetObject") ON("b/a*")),
-         false, ""},
-        {"mc's uploads",
-         ALLOW(ANYONE TO("GetBucketLocation" AND "ListBucket" AND "ListBucketMultipartUploads")
-                   ON("b")),
-         false, ALLOW(ANYONE TO("GetBucketLocation" AND "ListBucketMultipartUploads") ON("b"))},
-        {"a user's uploads",
-         ALLOW(ANYONE TO("GetBucketLocation") ON("b")) ALLOW(USER("ann") TO("*") OBJECTS), false,
-         ALLOW(USER("ann") TO("*") OBJECTS)},
-        {"some objects", ALLOW(ANYONE TO("GetObject") ON("b/*.jpg")), false, ""},
-        {"a wide wildcard", ALLOW(ANYONE TO("Get*") OBJECTS), true, NULL},
-        {"only the bucket", ALLOW(ANYONE TO("*") ON("b")), false, NULL},
-        {"only uploads", ALLOW(ANYONE TO("PutObject") OBJECTS), false, NULL},
-        {"all but uploads", ALLOW(ANYONE NOT_TO("Put*") OBJECTS), true, NULL},
-        {"all but downloads", ALLOW(ANYONE NOT_TO("Get*") OBJECTS), false, NULL},
-        {"also a user", ALLOW(",'Principal':{'AWS':['ann','*']}" DOWNLOADS), true, NULL},
-        {"a condition", ALLOW(ANYONE DOWNLOADS IF_LOCAL), false, NULL},
-        {"anonymous clients", ALLOW(ANYONE DOWNLOADS WHEN(IS_UNSIGNED)), true, ""},
-        {"users", ALLOW(ANYONE DOWNLOADS PROVIDED("StringEquals", "aws:PrincipalType", "User")),
-         false, NULL},
-        {"signed requests",
-         ALLOW(ANYONE DOWNLOADS PROVIDED("StringNotEquals", "aws:PrincipalType", "Anonymous")),
-         false, NULL},
-        {"another key",
-         ALLOW(ANYONE DOWNLOADS PROVIDED("StringEquals", "aws:username", "Anonymous")), false,
-         NULL},
+        {.name = "larder's own",
+         .statements = LARDERS_STATEMENT,
+         .is_public = true,
+         .after_closing = ""},
+        {.name = "another spelling",
+         .statements =
+             ALLOW(",'Principal':{'CanonicalUser':'*'},'Action':'S3:getobject*'" ON("b*")),
+         .is_public = true,
+         .after_closing = ""},
+        {.name = "mc's downloads",
+         .statements = ALLOW(ANYONE TO("GetBucketLocation" AND "ListBucket" AND
+                                       "ListBucketVersions") ON("b")) ALLOW_DOWNLOADS,
+         .is_public = true,
+         .after_closing = ""},
+        {.name = "mc's folder",
+         .statements = ALLOW(ANYONE TO("ListBucket") ON("b") PROVIDED(
+             "StringEquals", "s3:prefix", "a")) ALLOW(ANYONE TO("GetObject") ON("b/a*")),
+         .is_public = false,
+         .after_closing = ""},
+        {.name = "mc's uploads",
+         .statements = ALLOW(ANYONE TO("GetBucketLocation" AND "ListBucket" AND
+                                       "ListBucketMultipartUploads") ON("b")),
+         .is_public = false,
+         .after_closing =
+             ALLOW(ANYONE TO("GetBucketLocation" AND "ListBucketMultipartUploads") ON("b"))},
+        {.name = "a user's uploads",
+         .statements =
+             ALLOW(ANYONE TO("GetBucketLocation") ON("b")) ALLOW(USER("ann") TO("*") OBJECTS),
+         .is_public = false,
+         .after_closing = ALLOW(USER("ann") TO("*") OBJECTS)},
+        {.name = "some objects",
+         .statements = ALLOW(ANYONE TO("GetObject") ON("b/*.jpg")),
+         .is_public = false,
+         .after_closing = ""},
+        {.name = "a wide wildcard",
+         .statements = ALLOW(ANYONE TO("Get*") OBJECTS),
+         .is_public = true,
+         .after_closing = NULL},
+        {.name = "only the bucket",
+         .statements = ALLOW(ANYONE TO("*") ON("b")),
+         .is_public = false,
+         .after_closing = NULL},
+        {.name = "only uploads",
+         .statements = ALLOW(ANYONE TO("PutObject") OBJECTS),
+         .is_public = false,
+         .after_closing = NULL},
+        {.name = "all but uploads",
+         .statements = ALLOW(ANYONE NOT_TO("Put*") OBJECTS),
+         .is_public = true,
+         .after_closing = NULL},
+        {.name = "all but downloads",
+         .statements = ALLOW(ANYONE NOT_TO("Get*") OBJECTS),
+         .is_public = false,
+         .after_closing = NULL},
+        {.name = "also a user",
+         .statements = ALLOW(",'Principal':{'AWS':['ann','*']}" DOWNLOADS),
+         .is_public = true,
+         .after_closing = NULL},
+        {.name = "a condition",
+         .statements = ALLOW(ANYONE DOWNLOADS IF_LOCAL),
+         .is_public = false,
+         .after_closing = NULL},
+        {.name = "anonymous clients",
+         .statements = ALLOW(ANYONE DOWNLOADS WHEN(IS_UNSIGNED)),
+         .is_public = true,
+         .after_closing = ""},
+        {.name = "users",
+         .statements =
+             ALLOW(ANYONE DOWNLOADS PROVIDED("StringEquals", "aws:PrincipalType", "User")),
+         .is_public = false,
+         .after_closing = NULL},
+        {.name = "signed requests",
+         .statements =
+             ALLOW(ANYONE DOWNLOADS PROVIDED("StringNotEquals", "aws:PrincipalType", "Anonymous")),
+         .is_public = false,
+         .after_closing = NULL},
+        {.name = "another key",
+         .statements =
+             ALLOW(ANYONE DOWNLOADS PROVIDED("StringEquals", "aws:username", "Anonymous")),
+         .is_public = false,
+         .after_closing = NULL},
     };
 
     FOR_EACH (row, rows) {
         SCOPED_JSON *policy = parse(row->statements);
-        SCOPED_BUF opened = BUF_INIT;
-        ck_assert_msg(public_policy_read(policy) == row->is_public &&
-                          public_policy_can_close(policy) == (row->closed != NULL) &&
-                          !public_policy_has_deny(policy),
-                      "%s", row->name);
-        expect_change(row->name, policy, false, or_else(row->closed, row->statements));
-        buf_addf(&opened, "%s%s", row->statements, row->is_public ? "" : OWN);
-        expect_change(row->name, policy, true, opened.data);
+        ck_row(public_policy_read(policy) == row->is_public);
+        ck_row(public_policy_can_close(policy) == (row->after_closing != NULL));
+        ck_row(!public_policy_has_deny(policy));
+
+        expect_change(row->name, policy, CLOSE, or_else(row->after_closing, row->statements));
+
+        /* Opening adds larder's statement, unless the bucket is public already. */
+        SCOPED_BUF after_opening = BUF_INIT;
+        buf_adds(&after_opening, row->statements);
+        if (!row->is_public)
+            buf_adds(&after_opening, LARDERS_STATEMENT);
+        expect_change(row->name, policy, OPEN, after_opening.data);
     }
-
-    /* The new statement gets no Sid if another statement has larder's. */
-    SCOPED_JSON *edited = parse(DENY(OWN_ID USER("ann") DOWNLOADS));
-    expect_change("a taken Sid", edited, true,
-                  DENY(OWN_ID USER("ann") DOWNLOADS) ALLOW(",'Principal':'*'" DOWNLOADS));
-
-    /* A bucket without a policy can be opened and closed. */
-    expect_change("no policy", NULL, true, OWN);
-    expect_change("no policy", NULL, false, "");
 }
 END_TEST
 
-START_TEST(a_deny_stays_and_may_shut_the_bucket)
+START_TEST(the_new_statement_gets_no_sid_if_another_statement_has_larders)
+{
+    SCOPED_JSON *policy = parse(DENY(LARDERS_SID USER("ann") DOWNLOADS));
+
+    expect_change("a taken Sid", policy, OPEN,
+                  DENY(LARDERS_SID USER("ann") DOWNLOADS) ALLOW(",'Principal':'*'" DOWNLOADS));
+}
+END_TEST
+
+START_TEST(a_bucket_without_a_policy_can_be_opened_and_closed)
+{
+    expect_change("no policy", /*policy=*/NULL, OPEN, LARDERS_STATEMENT);
+    expect_change("no policy", /*policy=*/NULL, CLOSE, "");
+}
+END_TEST
+
+START_TEST(a_deny_survives_closing_and_may_block_public_downloads)
 {
     static const struct {
+        const char *name;
         const char *deny;
-        bool shuts; /* The Deny forbids all anonymous downloads, despite the Allow. */
+        bool blocks_downloads; /* The Deny forbids all anonymous downloads, despite the Allow. */
     } rows[] = {
-        {DENY(ANYONE DOWNLOADS), true},
-        {DENY(ANYONE DOWNLOADS PROVIDED("StringEquals", "aws:principaltype", "Anonymous")), true},
-        {DENY(",'NotPrincipal':{'AWS':'ann'}" DOWNLOADS), true},
-        {DENY(",'NotPrincipal':{'AWS':'*'}" DOWNLOADS), false},
-        {DENY(",'NotPrincipal':{'CanonicalUser':'*'}" DOWNLOADS), false},
-        {DENY(",'NotPrincipal':'*'" DOWNLOADS), false},
-        {DENY(USER("ann") DOWNLOADS), false},
-        {DENY(ANYONE DOWNLOADS IF_LOCAL), false},
-        {DENY(ANYONE TO("GetObject") ON("b/private/*")), false},
+        {.name = "everyone", .deny = DENY(ANYONE DOWNLOADS), .blocks_downloads = true},
+        {.name = "anonymous clients",
+         .deny = DENY(ANYONE DOWNLOADS PROVIDED("StringEquals", "aws:principaltype", "Anonymous")),
+         .blocks_downloads = true},
+        {.name = "everyone except a user",
+         .deny = DENY(",'NotPrincipal':{'AWS':'ann'}" DOWNLOADS),
+         .blocks_downloads = true},
+        {.name = "nobody, as AWS",
+         .deny = DENY(",'NotPrincipal':{'AWS':'*'}" DOWNLOADS),
+         .blocks_downloads = false},
+        {.name = "nobody, as CanonicalUser",
+         .deny = DENY(",'NotPrincipal':{'CanonicalUser':'*'}" DOWNLOADS),
+         .blocks_downloads = false},
+        {.name = "nobody, as a bare star",
+         .deny = DENY(",'NotPrincipal':'*'" DOWNLOADS),
+         .blocks_downloads = false},
+        {.name = "a user", .deny = DENY(USER("ann") DOWNLOADS), .blocks_downloads = false},
+        {.name = "one address", .deny = DENY(ANYONE DOWNLOADS IF_LOCAL), .blocks_downloads = false},
+        {.name = "one folder",
+         .deny = DENY(ANYONE TO("GetObject") ON("b/private/*")),
+         .blocks_downloads = false},
     };
 
     FOR_EACH (row, rows) {
         SCOPED_BUF statements = BUF_INIT;
-        buf_addf(&statements, OPEN "%s", row->deny);
+        buf_addf(&statements, ALLOW_DOWNLOADS "%s", row->deny);
         SCOPED_JSON *policy = parse(statements.data);
-        ck_assert_msg(public_policy_has_deny(policy) && public_policy_read(policy) != row->shuts,
-                      "%s", row->deny);
-        expect_change(row->deny, policy, false, row->deny);
+
+        ck_row(public_policy_has_deny(policy));
+        ck_row(public_policy_read(policy) == !row->blocks_downloads);
+        expect_change(row->name, policy, CLOSE, row->deny);
     }
 }
 END_TEST
 
-/* `on` is the wanted value of --public. RULES_BESIDE selects the statements that this value does
- * not express, RULES_IN_THE_WAY those that would keep it from taking effect, and RULES_REPLACED
- * those of other clients that it changes. */
+/* `wants_public` is the wanted value of --public. RULES_BESIDE selects the statements that this
+ * value does not express, RULES_IN_THE_WAY those that would keep it from taking effect, and
+ * RULES_REPLACED those of other clients that it changes. */
 START_TEST(the_statements_that_matter_are_described)
 {
-#define SECOND "The policy statement at position 2 "
+#define SECOND_STATEMENT "The policy statement at position 2 "
     static const struct {
+        const char *name;
         enum rule_selection selection;
-        bool on;
+        bool wants_public;
         const char *statements, *text;
     } rows[] = {
-        {RULES_BESIDE, true, OPEN ALLOW(ANYONE TO("GetObject" AND "PutObject") OBJECTS),
-         SECOND "allows everyone s3:GetObject, s3:PutObject on b/*.\n"},
-        {RULES_BESIDE, true, OPEN ALLOW(ANYONE NOT_TO("Put*") OBJECTS),
-         SECOND "allows everyone everything except s3:Put* on b/*.\n"},
-        {RULES_BESIDE, true, OPEN ALLOW(ANYONE TO("GetObject") ON("b/a")),
-         SECOND "allows everyone s3:GetObject on b/a.\n"},
-        {RULES_BESIDE, true, OPEN DENY(ANYONE DOWNLOADS),
-         SECOND "denies anonymous clients s3:GetObject on b/*.\n"},
-        {RULES_IN_THE_WAY, true, OPEN DENY(ANYONE DOWNLOADS),
-         SECOND "denies anonymous clients s3:GetObject on b/*.\n"},
-        {RULES_IN_THE_WAY, false, DENY(ANYONE DOWNLOADS) ALLOW(ANYONE DOWNLOADS IF_LOCAL),
-         SECOND "allows everyone s3:GetObject on b/*, under conditions.\n"},
-        {RULES_REPLACED, false, OWN OPEN DENY(ANYONE DOWNLOADS),
-         "This removes public reads from the policy statement at position 2.\n"},
-        {RULES_REPLACED, true, OPEN, ""},
+        {.name = "a further action",
+         .selection = RULES_BESIDE,
+         .wants_public = true,
+         .statements = ALLOW_DOWNLOADS ALLOW(ANYONE TO("GetObject" AND "PutObject") OBJECTS),
+         .text = SECOND_STATEMENT "allows everyone s3:GetObject, s3:PutObject on b/*.\n"},
+        {.name = "NotAction",
+         .selection = RULES_BESIDE,
+         .wants_public = true,
+         .statements = ALLOW_DOWNLOADS ALLOW(ANYONE NOT_TO("Put*") OBJECTS),
+         .text = SECOND_STATEMENT "allows everyone everything except s3:Put* on b/*.\n"},
+        {.name = "a single object",
+         .selection = RULES_BESIDE,
+         .wants_public = true,
+         .statements = ALLOW_DOWNLOADS ALLOW(ANYONE TO("GetObject") ON("b/a")),
+         .text = SECOND_STATEMENT "allows everyone s3:GetObject on b/a.\n"},
+        {.name = "a Deny is listed",
+         .selection = RULES_BESIDE,
+         .wants_public = true,
+         .statements = ALLOW_DOWNLOADS DENY(ANYONE DOWNLOADS),
+         .text = SECOND_STATEMENT "denies anonymous clients s3:GetObject on b/*.\n"},
+        {.name = "a Deny prevents opening",
+         .selection = RULES_IN_THE_WAY,
+         .wants_public = true,
+         .statements = ALLOW_DOWNLOADS DENY(ANYONE DOWNLOADS),
+         .text = SECOND_STATEMENT "denies anonymous clients s3:GetObject on b/*.\n"},
+        {.name = "a conditional Allow prevents closing",
+         .selection = RULES_IN_THE_WAY,
+         .wants_public = false,
+         .statements = DENY(ANYONE DOWNLOADS) ALLOW(ANYONE DOWNLOADS IF_LOCAL),
+         .text = SECOND_STATEMENT "allows everyone s3:GetObject on b/*, under conditions.\n"},
+        {.name = "closing changes another client's statement",
+         .selection = RULES_REPLACED,
+         .wants_public = false,
+         .statements = LARDERS_STATEMENT ALLOW_DOWNLOADS DENY(ANYONE DOWNLOADS),
+         .text = "This removes public reads from the policy statement at position 2.\n"},
+        {.name = "opening changes no statement",
+         .selection = RULES_REPLACED,
+         .wants_public = true,
+         .statements = ALLOW_DOWNLOADS,
+         .text = ""},
     };
 
     FOR_EACH (row, rows) {
         SCOPED_JSON *policy = parse(row->statements);
         SCOPED_BUF text = BUF_INIT;
-        public_policy_describe(&text, policy, row->selection, row->on);
+        public_policy_describe(&text, policy, row->selection, row->wants_public);
         ck_assert_str_eq(buf_text(&text), row->text);
     }
 }
@@ -171,9 +279,12 @@ END_TEST
 int main(void)
 {
     const TTest *const tests[] = {public_downloads_are_recognized_and_closed,
-                                  a_deny_stays_and_may_shut_the_bucket,
-                                  the_statements_that_matter_are_described, NULL};
-    Suite *suite = suite_create("public_policy");
+                                  the_new_statement_gets_no_sid_if_another_statement_has_larders,
+                                  a_bucket_without_a_policy_can_be_opened_and_closed,
+                                  a_deny_survives_closing_and_may_block_public_downloads,
+                                  the_statements_that_matter_are_described,
+                                  NULL};
+    Suite *suite = suite_create("tool_public_policy");
     suite_case(suite, "public_policy", tests);
     return suite_run(suite);
 }

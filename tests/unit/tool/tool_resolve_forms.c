@@ -11,17 +11,18 @@
  * valid manifest, which lists the MD5s of the object and of all fragments. A draft is a fragment
  * that was never sealed. A file is spared if it is neither in the record nor garbage.
  *
- * add_copy(volume, generation, md5) adds a replica, and `unseen` is a volume that the scan skips.
+ * Each test starts with no files, no earlier record, and no volume skipped by the scan (`unseen`).
  */
 #include <stdlib.h>
 
 #include "tests/unit/rows.h"
 #include "tests/unit/tool/resolve_fixture.h"
 
-enum { SIZE = 10, BACKUP_MS = 1000000 };
+enum { SIZE = 10, REPLICAS = 3, BACKUP_MS = 1000000 };
 
-static const struct code two_one = {2, 1}, three_one = {3, 1};
-static struct record known;
+static const struct code code_2_1 = {.data = 2, .parity = 1};
+static const struct code code_3_1 = {.data = 3, .parity = 1};
+static struct record known; /* The key's record in the earlier index. */
 
 static void setup(void)
 {
@@ -34,6 +35,33 @@ static void teardown(void)
     end_key();
 }
 
+enum volume { VOLUME_A, VOLUME_B, VOLUME_C, VOLUME_D }; /* Positions in `volumes`. */
+
+struct replica {
+    enum volume volume;
+    uint64_t generation;
+    const char *md5; /* "" if the file has no MD5. */
+    uint64_t created, modified;
+    bool unlinked;
+};
+
+/* Adds an intact replica of 10 bytes to the files that the scan has found. */
+static struct scan_file *add_replica(struct replica replica)
+{
+    struct scan_file *file = add_copy(replica.volume, replica.generation, replica.md5);
+    file->created = replica.created;
+    file->modified = replica.modified;
+    file->unlinked = replica.unlinked;
+    return file;
+}
+#define ADD_REPLICA(...) add_replica((struct replica){__VA_ARGS__})
+
+static void add_tombstone(enum volume volume, uint64_t generation)
+{
+    add_mark(&group.tombstones, volume, generation);
+}
+
+/* Each fragment's MD5 is the object's, with its position as the first digit. */
 static struct manifest manifest_of(struct code code, const char *md5)
 {
     struct manifest manifest = {.code = code, .size = SIZE};
@@ -45,25 +73,32 @@ static struct manifest manifest_of(struct code code, const char *md5)
     return manifest;
 }
 
-/* Adds a sealed fragment N on volume N - 1. */
+/* Adds a sealed fragment N on the Nth volume. */
 static struct scan_file *add_fragment(struct code code, unsigned number, uint64_t generation,
                                       const char *md5)
 {
     const struct manifest manifest = manifest_of(code, md5);
     struct scan_file *file = add_copy(number - 1, generation, manifest.fragments[number - 1]);
     file->label = (struct label){code, (uint8_t)number};
-    file->size = file->expected = label_file_size(file->label, SIZE);
-    file->has_expected = file->has_manifest = true;
+    file->size = label_file_size(file->label, SIZE);
+    file->has_expected = true;
+    file->expected = file->size;
+    file->has_manifest = true;
     file->manifest = manifest;
     return file;
 }
 
 /* Adds all three fragments of 2+1 for the object MD5_A, and returns them as an array. */
-static struct scan_file *add_form(uint64_t generation)
+static struct scan_file *add_complete_form(uint64_t generation)
 {
     for (unsigned number = 1; number <= 3; number++)
-        (void)add_fragment(two_one, number, generation, MD5_A);
+        (void)add_fragment(code_2_1, number, generation, MD5_A);
     return &group.files.items[group.files.count - 3];
+}
+
+static void corrupt_md5(char *md5)
+{
+    md5[9] = 'f';
 }
 
 static void unseal(struct scan_file *file)
@@ -74,7 +109,8 @@ static void unseal(struct scan_file *file)
 
 static void strip_attributes(struct scan_file *file)
 {
-    file->has_manifest = file->has_expected = false;
+    file->has_manifest = false;
+    file->has_expected = false;
     file->md5[0] = '\0';
 }
 
@@ -84,33 +120,37 @@ static void set_earlier_record(struct code code, uint64_t generation)
     const struct manifest manifest = manifest_of(code, MD5_A);
     known = (struct record){.state = KEY_LIVE, .generation = generation, .md5 = MD5_A};
     for (unsigned i = 0; i < 3; i++) {
-        const struct object_file file = {volumes[i], {code, (uint8_t)(code.data ? i + 1 : 0)}};
+        struct object_file file = replica_at(volumes[i]);
+        if (code.data)
+            file.label = (struct label){.code = code, .number = (uint8_t)(i + 1)};
         ck_assert_int_eq(record_add_file(&known, file), ST_OK);
     }
     if (code.data)
         ck_assert_int_eq(record_set_manifest(&known, &manifest), ST_OK);
 }
 
+/* Reconciles the key if the test has set an earlier record, and otherwise rebuilds it. */
 static void resolve_and_validate(void)
 {
-    resolve_key(VOLUMES, 3, known.state ? &known : NULL, known.state ? BACKUP_MS : 0);
+    if (known.state == KEY_ABSENT)
+        resolve_key(VOLUMES, REPLICAS, /*known=*/NULL, /*made_ms=*/0);
+    else
+        resolve_key(VOLUMES, REPLICAS, &known, BACKUP_MS);
     ck_assert_uint_eq(record_violations(&got.record, &group.key), 0);
-}
-
-/* Resolves the key, and checks the record's MD5 and its numbers of files and of garbage files. */
-static void resolves_to(const char *md5, size_t files, size_t garbage)
-{
-    resolve_and_validate();
-    ck_assert_str_eq(got.record.md5, md5);
-    ck_assert_uint_eq(got.record.location_count, files);
-    ck_assert_uint_eq(got.record.garbage.count, garbage);
 }
 
 START_TEST(a_complete_form_needs_no_work)
 {
-    (void)add_form(0);
-    resolves_to(MD5_A, 3, 0);
-    ck_assert(!got.record.under_replicated && !got.record.suspect && !got.conflict);
+    (void)add_complete_form(/*generation=*/0);
+
+    resolve_and_validate();
+
+    ck_assert_str_eq(got.record.md5, MD5_A);
+    ck_assert_uint_eq(got.record.location_count, 3);
+    ck_assert_uint_eq(got.record.garbage.count, 0);
+    ck_assert(!got.record.under_replicated);
+    ck_assert(!got.record.suspect);
+    ck_assert(!got.conflict);
     /* No replica shows the scheme of the file names, so the record gets the one that a new object
      * with this key and generation 0 would have, which is minikeyvalue's. */
     ck_assert_int_eq(got.record.naming, NAMING_MKV);
@@ -119,213 +159,397 @@ END_TEST
 
 START_TEST(two_fragments_on_one_volume_are_not_complete)
 {
-    struct scan_file *first = add_form(5);
-    first->volume = 1;
-    first->location = volumes[1];
-    resolves_to(MD5_A, 3, 0);
-    ck_assert(got.record.under_replicated && !got.lacks_fragments);
+    struct scan_file *first = add_complete_form(/*generation=*/5);
+    first->volume = VOLUME_B;
+    first->location = volumes[VOLUME_B];
+
+    resolve_and_validate();
+
+    ck_assert_str_eq(got.record.md5, MD5_A);
+    ck_assert_uint_eq(got.record.location_count, 3);
+    ck_assert_uint_eq(got.record.garbage.count, 0);
+    ck_assert(got.record.under_replicated);
+    ck_assert(!got.lacks_fragments);
 }
 END_TEST
 
 START_TEST(fragments_of_two_codes_do_not_add_up)
 {
-    (void)add_fragment(two_one, 1, 5, MD5_A);
-    (void)add_fragment(three_one, 2, 5, MD5_A);
-    (void)add_fragment(three_one, 3, 5, MD5_A);
-    (void)add_copy(0, 4, MD5_B);
-    resolves_to(MD5_A, 3, 0);
-    ck_assert(got.lacks_fragments && got.record.suspect && !got.fell_back);
+    (void)add_fragment(code_2_1, /*number=*/1, /*generation=*/5, MD5_A);
+    (void)add_fragment(code_3_1, /*number=*/2, /*generation=*/5, MD5_A);
+    (void)add_fragment(code_3_1, /*number=*/3, /*generation=*/5, MD5_A);
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 4, .md5 = MD5_B);
+
+    resolve_and_validate();
+
+    ck_assert_str_eq(got.record.md5, MD5_A);
+    ck_assert_uint_eq(got.record.location_count, 3);
+    ck_assert_uint_eq(got.record.garbage.count, 0);
+    ck_assert(got.lacks_fragments);
+    ck_assert(got.record.suspect);
+    ck_assert(!got.fell_back);
 }
 END_TEST
 
-START_TEST(drafts_show_no_version)
+START_TEST(drafts_are_garbage_and_do_not_displace_an_older_version)
 {
-    (void)add_form(5);
+    (void)add_complete_form(/*generation=*/5);
     for (size_t i = 0; i < group.files.count; i++) {
         unseal(&group.files.items[i]);
         group.files.items[i].is_draft = true;
     }
-    (void)add_copy(0, 4, MD5_B);
-    resolves_to(MD5_B, 1, 3);
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 4, .md5 = MD5_B);
+
+    resolve_and_validate();
+
+    ck_assert_str_eq(got.record.md5, MD5_B);
+    ck_assert_uint_eq(got.record.location_count, 1);
+    ck_assert_uint_eq(got.record.garbage.count, 3);
 }
 END_TEST
 
 START_TEST(a_draft_stays_beside_a_fragment_that_lost_its_manifest)
 {
-    unseal(add_fragment(three_one, 1, 5, MD5_A));
-    unseal(add_fragment(three_one, 2, 5, MD5_A));
-    group.files.items[1].is_draft = true;
-    (void)add_copy(0, 4, MD5_B);
-    resolves_to("", 2, 0);
-    ck_assert(got.lacks_fragments && !got.fell_back);
+    unseal(add_fragment(code_3_1, /*number=*/1, /*generation=*/5, MD5_A));
+    struct scan_file *draft = add_fragment(code_3_1, /*number=*/2, /*generation=*/5, MD5_A);
+    unseal(draft);
+    draft->is_draft = true;
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 4, .md5 = MD5_B);
+
+    resolve_and_validate();
+
+    ck_assert_str_eq(got.record.md5, "");
+    ck_assert_uint_eq(got.record.location_count, 2);
+    ck_assert_uint_eq(got.record.garbage.count, 0);
+    ck_assert(got.lacks_fragments);
+    ck_assert(!got.fell_back);
 }
 END_TEST
 
-START_TEST(unsealed_fragments_stay_unless_deleted_or_replicated)
+START_TEST(unsealed_fragments_are_garbage_if_their_version_has_a_replica)
 {
-    unseal(add_fragment(two_one, 1, 5, MD5_A));
-    unseal(add_fragment(two_one, 3, 5, MD5_A));
-    (void)add_copy(0, _i == 0 ? 5 : 4, MD5_A);
+    unseal(add_fragment(code_2_1, /*number=*/1, /*generation=*/5, MD5_A));
+    unseal(add_fragment(code_2_1, /*number=*/3, /*generation=*/5, MD5_A));
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 5, .md5 = MD5_A);
 
-    /* The version has a replica, or was deleted, or exists only as these fragments. */
-    if (_i == 0) {
-        resolves_to(MD5_A, 1, 2);
-    } else if (_i == 1) {
-        add_mark(&group.tombstones, 0, 5);
-        resolves_to("", 0, 3);
-    } else {
-        resolves_to("", 2, 0);
-    }
-    ck_assert(got.lacks_fragments == (_i == 2));
+    resolve_and_validate();
+
+    ck_assert_str_eq(got.record.md5, MD5_A);
+    ck_assert_uint_eq(got.record.location_count, 1);
+    ck_assert_uint_eq(got.record.garbage.count, 2);
+    ck_assert(!got.lacks_fragments);
+}
+END_TEST
+
+START_TEST(unsealed_fragments_are_garbage_if_their_version_was_deleted)
+{
+    unseal(add_fragment(code_2_1, /*number=*/1, /*generation=*/5, MD5_A));
+    unseal(add_fragment(code_2_1, /*number=*/3, /*generation=*/5, MD5_A));
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 4, .md5 = MD5_A);
+    add_tombstone(VOLUME_A, /*generation=*/5);
+
+    resolve_and_validate();
+
+    ck_assert_str_eq(got.record.md5, "");
+    ck_assert_uint_eq(got.record.location_count, 0);
+    ck_assert_uint_eq(got.record.garbage.count, 3);
+    ck_assert(!got.lacks_fragments);
+}
+END_TEST
+
+START_TEST(unsealed_fragments_stay_if_their_version_has_no_other_files)
+{
+    unseal(add_fragment(code_2_1, /*number=*/1, /*generation=*/5, MD5_A));
+    unseal(add_fragment(code_2_1, /*number=*/3, /*generation=*/5, MD5_A));
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 4, .md5 = MD5_A);
+
+    resolve_and_validate();
+
+    ck_assert_str_eq(got.record.md5, "");
+    ck_assert_uint_eq(got.record.location_count, 2);
+    ck_assert_uint_eq(got.record.garbage.count, 0);
+    ck_assert(got.lacks_fragments);
 }
 END_TEST
 
 START_TEST(a_skipped_volume_may_complete_an_unsealed_fragment)
 {
-    struct scan_file *file = add_fragment(two_one, 1, 0, MD5_A);
+    struct scan_file *file = add_fragment(code_2_1, /*number=*/1, /*generation=*/0, MD5_A);
     unseal(file);
     file->is_draft = true;
     file->created = BACKUP_MS + 1;
-    set_earlier_record(NO_CODE, 0);
-    unseen = volumes[1];
-    resolves_to(MD5_A, 2, 0);
+    set_earlier_record(NO_CODE, /*generation=*/0);
+    unseen = volumes[VOLUME_B];
+
+    resolve_and_validate();
+
+    ck_assert_str_eq(got.record.md5, MD5_A);
+    ck_assert_uint_eq(got.record.location_count, 2);
+    ck_assert_uint_eq(got.record.garbage.count, 0);
     ck_assert(got.lacks_fragments);
 }
 END_TEST
 
 START_TEST(one_seal_vouches_for_the_fragments_that_match_it)
 {
-    struct scan_file *form = add_form(5);
+    struct scan_file *form = add_complete_form(/*generation=*/5);
     unseal(&form[1]);
     unseal(&form[2]);
-    form[2].md5[9] = 'f'; /* This fragment no longer matches the manifest of the first. */
-    resolves_to(MD5_A, 3, 0);
-    ck_assert(!got.lacks_fragments && got.unproven == 1 && got.corrupt == 1);
+    corrupt_md5(form[2].md5); /* This fragment no longer matches the manifest of the first. */
+
+    resolve_and_validate();
+
+    ck_assert_str_eq(got.record.md5, MD5_A);
+    ck_assert_uint_eq(got.record.location_count, 3);
+    ck_assert_uint_eq(got.record.garbage.count, 0);
+    ck_assert(!got.lacks_fragments);
+    ck_assert(got.unproven == 1);
+    ck_assert(got.corrupt == 1);
 }
 END_TEST
 
 START_TEST(committed_fragments_stay_without_their_seals)
 {
-    struct scan_file *form = add_form(5);
+    struct scan_file *form = add_complete_form(/*generation=*/5);
     for (int i = 0; i < 3; i++)
         unseal(&form[i]);
-    set_earlier_record(two_one, 5);
-    resolves_to(MD5_A, 3, 0);
-    ck_assert(!got.lacks_fragments && got.record.suspect && !got.presumed_deleted);
+    set_earlier_record(code_2_1, /*generation=*/5);
+
+    resolve_and_validate();
+
+    ck_assert_str_eq(got.record.md5, MD5_A);
+    ck_assert_uint_eq(got.record.location_count, 3);
+    ck_assert_uint_eq(got.record.garbage.count, 0);
+    ck_assert(!got.lacks_fragments);
+    ck_assert(got.record.suspect);
+    ck_assert(!got.presumed_deleted);
 }
 END_TEST
 
 START_TEST(a_readable_object_wins_but_a_newer_one_is_spared)
 {
-    (void)add_copy(0, 0, MD5_B);
-    add_fragment(three_one, 1, 0, MD5_A)->modified = 9;
-    add_fragment(three_one, 2, 0, MD5_A)->modified = 9;
-    resolves_to(MD5_B, 1, 0);
-    ck_assert(got.conflict && got.may_hide_newer);
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 0, .md5 = MD5_B);
+    struct scan_file *first = add_fragment(code_3_1, /*number=*/1, /*generation=*/0, MD5_A);
+    first->modified = 9; /* This is later than the replica's time, which is 0. */
+    struct scan_file *second = add_fragment(code_3_1, /*number=*/2, /*generation=*/0, MD5_A);
+    second->modified = 9;
+
+    resolve_and_validate();
+
+    ck_assert_str_eq(got.record.md5, MD5_B);
+    ck_assert_uint_eq(got.record.location_count, 1);
+    ck_assert_uint_eq(got.record.garbage.count, 0);
+    ck_assert(got.conflict);
+    ck_assert(got.may_hide_newer);
 }
 END_TEST
 
 START_TEST(a_fragment_of_an_unlinked_predecessor_hides_nothing)
 {
-    add_copy(0, 0, MD5_B)->modified = BACKUP_MS + 1;
-    add_fragment(two_one, 1, 0, MD5_A)->unlinked = true;
-    set_earlier_record(two_one, 0);
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 0, .md5 = MD5_B, .modified = BACKUP_MS + 1);
+    struct scan_file *fragment = add_fragment(code_2_1, /*number=*/1, /*generation=*/0, MD5_A);
+    fragment->unlinked = true;
+    set_earlier_record(code_2_1, /*generation=*/0);
     known.state = KEY_UNLINKED;
-    resolves_to(MD5_B, 1, 1);
+
+    resolve_and_validate();
+
+    ck_assert_str_eq(got.record.md5, MD5_B);
+    ck_assert_uint_eq(got.record.location_count, 1);
+    ck_assert_uint_eq(got.record.garbage.count, 1);
     ck_assert_int_eq(got.record.state, KEY_LIVE);
 }
 END_TEST
 
 START_TEST(a_skipped_volume_does_not_let_a_stale_replica_win)
 {
-    (void)add_copy(3, 0, MD5_B);
-    (void)add_fragment(two_one, 1, 0, MD5_A);
-    set_earlier_record(two_one, 0);
-    unseen = volumes[1];
-    resolves_to(MD5_A, 2, 1);
+    ADD_REPLICA(.volume = VOLUME_D, .generation = 0, .md5 = MD5_B);
+    (void)add_fragment(code_2_1, /*number=*/1, /*generation=*/0, MD5_A);
+    set_earlier_record(code_2_1, /*generation=*/0);
+    unseen = volumes[VOLUME_B];
+
+    resolve_and_validate();
+
+    ck_assert_str_eq(got.record.md5, MD5_A);
+    ck_assert_uint_eq(got.record.location_count, 2);
+    ck_assert_uint_eq(got.record.garbage.count, 1);
     ck_assert(record_has_file(&got.record, record_file(&known, 1)));
 }
 END_TEST
 
 START_TEST(a_truncated_replica_does_not_outvote_a_manifest)
 {
-    add_copy(3, 5, "")->size--;
-    (void)add_fragment(two_one, 1, 5, MD5_A);
-    resolves_to(MD5_A, 2, 0);
-    ck_assert(got.lacks_fragments && record_is_lost(&got.record));
+    struct scan_file *truncated = ADD_REPLICA(.volume = VOLUME_D, .generation = 5, .md5 = "");
+    truncated->size--;
+    (void)add_fragment(code_2_1, /*number=*/1, /*generation=*/5, MD5_A);
+
+    resolve_and_validate();
+
+    ck_assert_str_eq(got.record.md5, MD5_A);
+    ck_assert_uint_eq(got.record.location_count, 2);
+    ck_assert_uint_eq(got.record.garbage.count, 0);
+    ck_assert(got.lacks_fragments);
+    ck_assert(record_is_lost(&got.record));
 }
 END_TEST
 
 /* In each row, one file's manifest has a wrong MD5 for another fragment. */
 static const struct manifest_row {
     size_t file, fragment;
-} manifest_rows[] = {{0, 1}, {1, 2}, {2, 0}};
+} manifest_rows[] = {
+    {.file = 0, .fragment = 1},
+    {.file = 1, .fragment = 2},
+    {.file = 2, .fragment = 0},
+};
 
 START_TEST(a_corrupt_manifest_is_outvoted)
 {
     const struct manifest_row *row = &manifest_rows[_i];
-    const struct manifest right = manifest_of(two_one, MD5_A);
-    add_form(5)[row->file].manifest.fragments[row->fragment][9] = 'f';
-    resolves_to(MD5_A, 3, 0);
-    ck_assert(manifest_equal(record_manifest(&got.record, two_one), &right) && !got.corrupt);
+    const struct manifest right = manifest_of(code_2_1, MD5_A);
+    struct scan_file *form = add_complete_form(/*generation=*/5);
+    corrupt_md5(form[row->file].manifest.fragments[row->fragment]);
+
+    resolve_and_validate();
+
+    ck_assert_str_eq(got.record.md5, MD5_A);
+    ck_assert_uint_eq(got.record.location_count, 3);
+    ck_assert_uint_eq(got.record.garbage.count, 0);
+    ck_assert(manifest_equal(record_manifest(&got.record, code_2_1), &right));
+    ck_assert(!got.corrupt);
 }
 END_TEST
 
 START_TEST(fragments_supply_a_pending_md5)
 {
-    (void)add_form(5);
-    set_earlier_record(NO_CODE, 5);
+    (void)add_complete_form(/*generation=*/5);
+    set_earlier_record(NO_CODE, /*generation=*/5);
     known.md5[0] = '\0';
     known.md5_pending = 1;
-    resolves_to(MD5_A, 3, 0);
+
+    resolve_and_validate();
+
+    ck_assert_str_eq(got.record.md5, MD5_A);
+    ck_assert_uint_eq(got.record.location_count, 3);
+    ck_assert_uint_eq(got.record.garbage.count, 0);
     ck_assert_uint_eq(got.record.md5_pending, 0);
 }
 END_TEST
 
-/* Considers the 3 fragments of 2+1, the 4 of 3+1, and a replica on each volume. Each exists with a
- * chance of 1 in 4, and may be unsealed, without attributes or truncated. */
+static bool one_in(int chances, unsigned *seed)
+{
+    return rand_r(seed) % chances == 0;
+}
+
+enum fault { UNSEALED, NO_ATTRIBUTES, NO_ATTRIBUTES_AND_TRUNCATED, TRUNCATED, FAULTS };
+
+/* Gives the file a random fault in half of the cases. Two of the faults apply only to fragments. */
+static void maybe_add_fault(struct scan_file *file, unsigned *seed)
+{
+    switch (rand_r(seed) % (2 * FAULTS)) {
+    case UNSEALED:
+        if (file->has_manifest)
+            unseal(file);
+        break;
+    case NO_ATTRIBUTES:
+        strip_attributes(file);
+        break;
+    case NO_ATTRIBUTES_AND_TRUNCATED:
+        strip_attributes(file);
+        file->size--;
+        break;
+    case TRUNCATED:
+        if (file->has_manifest)
+            file->size--;
+        break;
+    default:
+        break;
+    }
+}
+
+/* Adds each possible fragment and replica with a chance of 1 in 4. */
 static void add_random_files(unsigned *seed, uint64_t generation)
 {
-    for (unsigned slot = 0; slot < 3 + 4 + VOLUMES; slot++) {
-        const char *md5 = generation || rand_r(seed) % 3 ? MD5_A : MD5_B;
-        if (rand_r(seed) % 4)
-            continue;
-        struct scan_file *file = slot < 3   ? add_fragment(two_one, slot + 1, generation, md5)
-                                 : slot < 7 ? add_fragment(three_one, slot - 2, generation, md5)
-                                            : add_copy(slot - 7, generation, md5);
-        int fault = rand_r(seed) % 8;
-        if (fault == 0 && file->has_manifest)
-            unseal(file);
-        if (fault == 1 || fault == 2)
-            strip_attributes(file);
-        if (fault == 2 || (fault == 3 && file->has_manifest))
-            file->size--;
-        group.files.count -= file->location == unseen; /* A skipped volume shows no file. */
+    static const struct {
+        const struct code *code; /* NULL for replicas. */
+        unsigned files;
+    } forms[] = {{.code = &code_2_1, .files = 3},
+                 {.code = &code_3_1, .files = 4},
+                 {.code = NULL, .files = VOLUMES}};
+
+    FOR_EACH (form, forms) {
+        for (unsigned volume = 0; volume < form->files; volume++) {
+            /* Only generation 0 is given two different objects. */
+            const char *md5 = MD5_A;
+            if (generation == 0 && one_in(3, seed))
+                md5 = MD5_B;
+            if (!one_in(4, seed))
+                continue;
+
+            struct scan_file *file;
+            if (form->code)
+                file = add_fragment(*form->code, volume + 1, generation, md5);
+            else
+                file = add_copy(volume, generation, md5);
+            maybe_add_fault(file, seed);
+
+            /* A skipped volume shows no file. */
+            if (file->location == unseen)
+                group.files.count--;
+        }
     }
 }
 
 START_TEST(no_mixture_loses_a_sealed_fragment)
 {
+    static const struct {
+        const char *name;
+        bool exists;
+        struct code code; /* The default is NO_CODE, which stands for replicas. */
+        uint64_t generation;
+    } earlier_records[] = {
+        {.name = "a rebuild"},
+        {.name = "newer fragments",
+         .exists = true,
+         .code = {.data = 2, .parity = 1},
+         .generation = 5},
+        {.name = "older replicas", .exists = true, .generation = 0},
+        {.name = "another rebuild"},
+        {.name = "older fragments",
+         .exists = true,
+         .code = {.data = 2, .parity = 1},
+         .generation = 0},
+        {.name = "newer replicas", .exists = true, .generation = 5},
+    };
     unsigned seed = 1;
+
     for (int round = 0; round < 20000; round++) {
-        unseen = round % 5 ? NULL : volumes[2];
-        add_random_files(&seed, 0);
-        add_random_files(&seed, 5);
-        if (round % 3)
-            set_earlier_record(round % 3 == 1 ? two_one : NO_CODE, round % 2 ? 5 : 0);
+        /* The rounds take the earlier records in turn, and every fifth round skips a volume. */
+        if (round % 5 == 0)
+            unseen = volumes[VOLUME_C];
+        add_random_files(&seed, /*generation=*/0);
+        add_random_files(&seed, /*generation=*/5);
+        int turn = round % ROW_COUNT(earlier_records);
+        if (earlier_records[turn].exists)
+            set_earlier_record(earlier_records[turn].code, earlier_records[turn].generation);
+
         resolve_and_validate();
 
         /* An intact, sealed fragment is in the record unless it is superseded or in conflict. */
         for (size_t i = 0; i < group.files.count; i++) {
             const struct scan_file *file = &group.files.items[i];
-            if (!file->has_manifest || file->size != file->expected ||
-                file->generation < known.generation)
+            bool is_intact = file->has_manifest && file->size == file->expected;
+            if (!is_intact || file->generation < known.generation)
                 continue;
-            ck_assert(got.record.location_count && got.record.generation >= file->generation);
-            if (file->generation != got.record.generation || (!file->generation && got.conflict))
+            ck_assert_uint_gt(got.record.location_count, 0);
+            ck_assert_uint_ge(got.record.generation, file->generation);
+
+            bool is_superseded = file->generation != got.record.generation;
+            bool is_in_conflict = file->generation == 0 && got.conflict;
+            if (is_superseded || is_in_conflict)
                 continue;
-            ck_assert(record_file_bit(&got.record, scan_object_file(file)) &
-                      ~record_bad_bits(&got.record));
+            uint64_t file_bit = record_file_bit(&got.record, scan_object_file(file));
+            ck_assert_uint_ne(file_bit, 0); /* The record lists the file, */
+            ck_assert_uint_eq(file_bit & record_bad_bits(&got.record), 0); /* and not as bad. */
             ck_assert_str_eq(record_file_md5(&got.record, file->label), file->md5);
         }
 
@@ -340,7 +564,10 @@ int main(void)
     const TTest *const tests[] = {a_complete_form_needs_no_work,
                                   two_fragments_on_one_volume_are_not_complete,
                                   fragments_of_two_codes_do_not_add_up,
-                                  drafts_show_no_version,
+                                  drafts_are_garbage_and_do_not_displace_an_older_version,
+                                  unsealed_fragments_are_garbage_if_their_version_has_a_replica,
+                                  unsealed_fragments_are_garbage_if_their_version_was_deleted,
+                                  unsealed_fragments_stay_if_their_version_has_no_other_files,
                                   a_draft_stays_beside_a_fragment_that_lost_its_manifest,
                                   a_skipped_volume_may_complete_an_unsealed_fragment,
                                   one_seal_vouches_for_the_fragments_that_match_it,
@@ -352,10 +579,9 @@ int main(void)
                                   fragments_supply_a_pending_md5,
                                   no_mixture_loses_a_sealed_fragment,
                                   NULL};
-    Suite *suite = suite_create("tool/resolve_forms");
+    Suite *suite = suite_create("tool_resolve_forms");
     TCase *tcase = suite_case(suite, "forms", tests);
     tcase_add_loop_test(tcase, a_corrupt_manifest_is_outvoted, 0, ROW_COUNT(manifest_rows));
-    tcase_add_loop_test(tcase, unsealed_fragments_stay_unless_deleted_or_replicated, 0, 3);
     tcase_add_checked_fixture(tcase, setup, teardown);
     return suite_run(suite);
 }

@@ -6,17 +6,19 @@
  * list of files that the master will remove. An unlinked object is hidden, but kept, and a
  * quarantined file is a replica that its volume found corrupt.
  *
- * The store wants two replicas. Its volumes 0 to 2 are "a:1", "b:1" and "c:1", and `unseen` is a
- * volume that the scan skips. add_copy(volume, generation, md5) adds a replica, and add_mark(list,
- * volume, generation) a tombstone or a quarantined file. The result is in `got`. In its `change`,
- * RESOLVE_MOVED means that only the replicas differ, RESOLVE_WORK that only the pending work may
- * differ, and RESOLVE_KEPT that the index's record stays because the result is uncertain.
+ * The store wants two replicas, and has the volumes "a:1", "b:1" and "c:1". Each test starts with
+ * no record and no files, with the time of the backup unknown, and with no volume skipped by the
+ * scan (`unseen`). reconcile() puts its result into `got`. In `got.change`, RESOLVE_MOVED means
+ * that only the replicas differ, RESOLVE_WORK that only the pending work may differ, and
+ * RESOLVE_KEPT that the index's record stays because the result is uncertain.
  */
 #include "tests/unit/rows.h"
 #include "tests/unit/tool/resolve_fixture.h"
 
-static struct record known;
-static uint64_t backup_ms; /* The time of the backup, or 0 if it is unknown. */
+enum { STORE_VOLUMES = 3, REPLICAS = 2 };
+
+static struct record known; /* The key's record in the restored index. */
+static uint64_t backup_ms;  /* The time of the backup, or 0 if it is unknown. */
 
 static void setup(void)
 {
@@ -31,106 +33,167 @@ static void teardown(void)
     end_key();
 }
 
-/* Sets the index's record from its two entries, either of which may be "". `value` is "L1 STATE
- * GENERATION NAMING MD5 VOLUMES". `work` has the pending work: after "W1", lines such as "tombstone
- * GENERATION" and "garbage GENERATION NAMING VOLUME", each of which ends with ';'. */
-static void index_says(const char *value, const char *work)
+enum volume { VOLUME_A, VOLUME_B, VOLUME_C }; /* Positions in `volumes`. */
+
+struct replica {
+    enum volume volume;
+    uint64_t generation;
+    const char *md5; /* "" if the file has no MD5. */
+    uint64_t created, modified;
+    bool unlinked;
+};
+
+/* Adds an intact replica of 10 bytes to the files that the scan has found. */
+static struct scan_file *add_replica(struct replica replica)
 {
-    char text[512];
-    (void)snprintf(text, sizeof text, "%s", work);
-    for (char *at = text; *at; at++)
-        *at = *at == ';' ? '\n' : *at;
-    ck_assert_int_eq(record_decode(&known, *value ? value : NULL, strlen(value),
-                                   *work ? text : NULL, strlen(text)),
+    struct scan_file *file = add_copy(replica.volume, replica.generation, replica.md5);
+    file->created = replica.created;
+    file->modified = replica.modified;
+    file->unlinked = replica.unlinked;
+    return file;
+}
+#define ADD_REPLICA(...) add_replica((struct replica){__VA_ARGS__})
+
+static void add_tombstone(enum volume volume, uint64_t generation)
+{
+    add_mark(&group.tombstones, volume, generation);
+}
+
+static void add_quarantined_file(enum volume volume, uint64_t generation)
+{
+    add_mark(&group.quarantined, volume, generation);
+}
+
+/* The two entries in which the index stores a record. Either may be NULL. */
+struct index_entries {
+    const char *value; /* "L1 STATE GENERATION NAMING MD5 VOLUMES" */
+    /* The pending work: "W1", and lines such as "tombstone GENERATION" and "garbage GENERATION
+     * NAMING VOLUME". */
+    const char *work;
+};
+
+static void set_index_record(struct index_entries entries)
+{
+    size_t value_len = entries.value ? strlen(entries.value) : 0;
+    size_t work_len = entries.work ? strlen(entries.work) : 0;
+    ck_assert_int_eq(record_decode(&known, entries.value, value_len, entries.work, work_len),
                      ST_OK);
 }
+#define SET_INDEX_RECORD(...) set_index_record((struct index_entries){__VA_ARGS__})
 
 static void reconcile(void)
 {
-    resolve_key(3, 2, &known, backup_ms);
+    resolve_key(STORE_VOLUMES, REPLICAS, &known, backup_ms);
 }
 
-/* Reconciles the key, and checks the record's state, its generation, and its numbers of locations
- * and of garbage files. */
-static void reconciles_to(enum resolve_change expected, enum key_state state, uint64_t generation,
-                          size_t copies, size_t garbage)
+struct expected_record {
+    enum key_state state;
+    uint64_t generation;
+    size_t locations, garbage; /* Numbers of files. */
+};
+
+static void expect_record(struct expected_record expected)
 {
-    reconcile();
-    ck_assert_int_eq(got.change, expected);
-    ck_assert_int_eq(got.record.state, state);
-    ck_assert_uint_eq(got.record.generation, generation);
-    ck_assert_uint_eq(got.record.location_count, copies);
-    ck_assert_uint_eq(got.record.garbage.count, garbage);
+    ck_assert_int_eq(got.record.state, expected.state);
+    ck_assert_uint_eq(got.record.generation, expected.generation);
+    ck_assert_uint_eq(got.record.location_count, expected.locations);
+    ck_assert_uint_eq(got.record.garbage.count, expected.garbage);
 }
+#define EXPECT_RECORD(...) expect_record((struct expected_record){__VA_ARGS__})
 
 START_TEST(an_unchanged_key_stays_the_same)
 {
-    index_says("L1 live 5 larder " MD5_A " a:1,b:1", "");
-    add_copy(0, 5, MD5_A);
-    add_copy(1, 5, MD5_A);
-    reconciles_to(RESOLVE_SAME, KEY_LIVE, 5, 2, 0);
+    SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,b:1");
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 5, .md5 = MD5_A);
+    ADD_REPLICA(.volume = VOLUME_B, .generation = 5, .md5 = MD5_A);
+
+    reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_SAME);
+    EXPECT_RECORD(.state = KEY_LIVE, .generation = 5, .locations = 2, .garbage = 0);
 }
 END_TEST
 
 /* A record in minikeyvalue's format implies its naming, which gives the same paths here. */
 START_TEST(an_unchanged_record_of_minikeyvalue_stays_the_same)
 {
-    index_says("HASH" MD5_A "a:1,b:1", "");
-    add_copy(0, 0, MD5_A);
-    add_copy(1, 0, MD5_A);
-    reconciles_to(RESOLVE_SAME, KEY_LIVE, 0, 2, 0);
+    SET_INDEX_RECORD(.value = "HASH" MD5_A "a:1,b:1");
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 0, .md5 = MD5_A);
+    ADD_REPLICA(.volume = VOLUME_B, .generation = 0, .md5 = MD5_A);
+
+    reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_SAME);
+    EXPECT_RECORD(.state = KEY_LIVE, .generation = 0, .locations = 2, .garbage = 0);
 }
 END_TEST
 
 START_TEST(a_key_that_the_index_lacks_is_new)
 {
-    add_copy(0, 7, MD5_A);
-    add_copy(2, 7, MD5_A);
-    reconciles_to(RESOLVE_NEW, KEY_LIVE, 7, 2, 0);
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 7, .md5 = MD5_A);
+    ADD_REPLICA(.volume = VOLUME_C, .generation = 7, .md5 = MD5_A);
+
+    reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_NEW);
+    EXPECT_RECORD(.state = KEY_LIVE, .generation = 7, .locations = 2, .garbage = 0);
     ck_assert_str_eq(got.record.md5, MD5_A);
 }
 END_TEST
 
 START_TEST(a_higher_generation_overwrites_the_key)
 {
-    index_says("L1 live 5 larder " MD5_A " a:1,b:1", "");
-    add_copy(0, 5, MD5_A); /* This file has not been removed yet. */
-    add_copy(1, 7, MD5_B);
-    add_copy(2, 7, MD5_B);
-    reconciles_to(RESOLVE_OVERWRITTEN, KEY_LIVE, 7, 2, 1);
+    SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,b:1");
+    /* This file has not been removed yet. */
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 5, .md5 = MD5_A);
+    ADD_REPLICA(.volume = VOLUME_B, .generation = 7, .md5 = MD5_B);
+    ADD_REPLICA(.volume = VOLUME_C, .generation = 7, .md5 = MD5_B);
+
+    reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_OVERWRITTEN);
+    EXPECT_RECORD(.state = KEY_LIVE, .generation = 7, .locations = 2, .garbage = 1);
     ck_assert_str_eq(got.record.md5, MD5_B);
 }
 END_TEST
 
 START_TEST(a_key_without_files_was_deleted)
 {
-    index_says("L1 live 5 larder " MD5_A " a:1,b:1", "");
-    reconciles_to(RESOLVE_DELETED, KEY_ABSENT, 0, 0, 0);
+    SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,b:1");
+
+    reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_DELETED);
+    EXPECT_RECORD(.state = KEY_ABSENT, .locations = 0, .garbage = 0);
     ck_assert(!got.record.has_tombstone);
 }
 END_TEST
 
-static const struct last_copies_row {
+static const struct last_replicas_row {
     const char *name;
     uint64_t quarantined; /* A generation. The index has generation 5. */
     bool is_in_index;
     enum resolve_change change;
-} last_copies_rows[] = {
-    {"the index's version", 5, true, RESOLVE_KEPT},
-    {"a newer version", 7, true, RESOLVE_KEPT},
-    {"a key that the index lacks", 7, false, RESOLVE_SAME},
+} last_replicas_rows[] = {
+    {.name = "the index's version", .quarantined = 5, .is_in_index = true, .change = RESOLVE_KEPT},
+    {.name = "a newer version", .quarantined = 7, .is_in_index = true, .change = RESOLVE_KEPT},
+    {.name = "a key that the index lacks",
+     .quarantined = 7,
+     .is_in_index = false,
+     .change = RESOLVE_SAME},
 };
 
 /* The key's last replicas were quarantined, which is not a deletion. */
 START_TEST(quarantined_last_replicas_are_reported)
 {
-    const struct last_copies_row *row = &last_copies_rows[_i];
+    const struct last_replicas_row *row = &last_replicas_rows[_i];
     if (row->is_in_index)
-        index_says("L1 live 5 larder " MD5_A " a:1,b:1", "");
-    add_mark(&group.quarantined, 0, 2);
-    add_mark(&group.quarantined, 1, row->quarantined);
+        SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,b:1");
+    add_quarantined_file(VOLUME_A, /*generation=*/2);
+    add_quarantined_file(VOLUME_B, row->quarantined);
 
     reconcile();
+
     ck_row(got.quarantined);
     ck_row(got.change == row->change);
 }
@@ -141,23 +204,30 @@ static const struct quarantine_row {
     uint64_t quarantined, tombstone, replica; /* Generations, or 0 if there is no such file. */
     enum resolve_change change;
 } quarantine_rows[] = {
-    {"a tombstone proves a deletion", 5, .tombstone = 5, .change = RESOLVE_DELETED},
-    {"the quarantined version is older", 4, .change = RESOLVE_DELETED},
-    {"another replica exists", 5, .replica = 5, .change = RESOLVE_MOVED},
-    {"a newer version exists", 5, .replica = 6, .change = RESOLVE_OVERWRITTEN},
+    {.name = "a tombstone proves a deletion",
+     .quarantined = 5,
+     .tombstone = 5,
+     .change = RESOLVE_DELETED},
+    {.name = "the quarantined version is older", .quarantined = 4, .change = RESOLVE_DELETED},
+    {.name = "another replica exists", .quarantined = 5, .replica = 5, .change = RESOLVE_MOVED},
+    {.name = "a newer version exists",
+     .quarantined = 5,
+     .replica = 6,
+     .change = RESOLVE_OVERWRITTEN},
 };
 
 START_TEST(other_evidence_outweighs_a_quarantined_file)
 {
     const struct quarantine_row *row = &quarantine_rows[_i];
-    index_says("L1 live 5 larder " MD5_A " a:1,b:1", "");
-    add_mark(&group.quarantined, 1, row->quarantined);
+    SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,b:1");
+    add_quarantined_file(VOLUME_B, row->quarantined);
     if (row->tombstone)
-        add_mark(&group.tombstones, 1, row->tombstone);
+        add_tombstone(VOLUME_B, row->tombstone);
     if (row->replica)
-        add_copy(0, row->replica, MD5_A);
+        ADD_REPLICA(.volume = VOLUME_A, .generation = row->replica, .md5 = MD5_A);
 
     reconcile();
+
     ck_row(!got.quarantined);
     ck_row(got.change == row->change);
 }
@@ -166,10 +236,14 @@ END_TEST
 /* A volume that was offline still has its replica, and another volume has the tombstone. */
 START_TEST(a_tombstone_makes_a_remaining_replica_garbage)
 {
-    index_says("L1 live 5 larder " MD5_A " a:1,b:1", "");
-    add_copy(0, 5, MD5_A);
-    add_mark(&group.tombstones, 1, 5);
-    reconciles_to(RESOLVE_DELETED, KEY_DELETED, 0, 0, 1);
+    SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,b:1");
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 5, .md5 = MD5_A);
+    add_tombstone(VOLUME_B, /*generation=*/5);
+
+    reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_DELETED);
+    EXPECT_RECORD(.state = KEY_DELETED, .locations = 0, .garbage = 1);
     ck_assert_uint_eq(got.record.tombstone, 5);
     ck_assert_uint_eq(got.record.holder_count, 1);
 }
@@ -178,71 +252,111 @@ END_TEST
 /* The index knows that this version was replaced. */
 START_TEST(an_older_version_does_not_come_back)
 {
-    index_says("L1 live 5 larder " MD5_A " a:1,b:1", "W1;garbage 3 larder a:1;");
-    add_copy(0, 3, MD5_B);
-    reconciles_to(RESOLVE_DELETED, KEY_DELETED, 0, 0, 1);
+    SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,b:1",
+                     .work = "W1\ngarbage 3 larder a:1\n");
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 3, .md5 = MD5_B);
+
+    reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_DELETED);
+    EXPECT_RECORD(.state = KEY_DELETED, .locations = 0, .garbage = 1);
     ck_assert_uint_eq(got.record.tombstone, 5);
 }
 END_TEST
 
 START_TEST(a_deleted_version_does_not_come_back)
 {
-    index_says("", "W1;tombstone 5;garbage 5 larder a:1;");
-    add_copy(0, 5, MD5_A);
-    reconciles_to(RESOLVE_WORK, KEY_DELETED, 0, 0, 1);
-    record_free(&got.record);
-    add_copy(1, 6, MD5_B); /* A newer version does count. */
-    reconciles_to(RESOLVE_NEW, KEY_LIVE, 6, 1, 1);
+    SET_INDEX_RECORD(.work = "W1\ntombstone 5\ngarbage 5 larder a:1\n");
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 5, .md5 = MD5_A);
+
+    reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_WORK);
+    EXPECT_RECORD(.state = KEY_DELETED, .locations = 0, .garbage = 1);
+}
+END_TEST
+
+START_TEST(a_version_newer_than_the_deleted_one_is_new)
+{
+    SET_INDEX_RECORD(.work = "W1\ntombstone 5\ngarbage 5 larder a:1\n");
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 5, .md5 = MD5_A);
+    ADD_REPLICA(.volume = VOLUME_B, .generation = 6, .md5 = MD5_B);
+
+    reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_NEW);
+    EXPECT_RECORD(.state = KEY_LIVE, .generation = 6, .locations = 1, .garbage = 1);
 }
 END_TEST
 
 /* A write or a move was in progress when the backup was taken. */
 START_TEST(earlier_garbage_may_be_a_replica_now)
 {
-    index_says("", "W1;garbage 5 larder a:1;garbage 5 larder b:1;");
-    add_copy(0, 5, MD5_A);
-    add_copy(1, 5, MD5_A);
-    reconciles_to(RESOLVE_NEW, KEY_LIVE, 5, 2, 0);
+    SET_INDEX_RECORD(.work = "W1\ngarbage 5 larder a:1\ngarbage 5 larder b:1\n");
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 5, .md5 = MD5_A);
+    ADD_REPLICA(.volume = VOLUME_B, .generation = 5, .md5 = MD5_A);
+
+    reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_NEW);
+    EXPECT_RECORD(.state = KEY_LIVE, .generation = 5, .locations = 2, .garbage = 0);
 }
 END_TEST
 
 START_TEST(a_moved_replica_is_listed_at_its_new_volume)
 {
-    index_says("L1 live 5 larder " MD5_A " a:1,b:1", "W1;garbage 5 larder c:1;");
-    add_copy(1, 5, MD5_A);
-    add_copy(2, 5, MD5_A);
-    reconciles_to(RESOLVE_MOVED, KEY_LIVE, 5, 2, 0);
+    SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,b:1",
+                     .work = "W1\ngarbage 5 larder c:1\n");
+    ADD_REPLICA(.volume = VOLUME_B, .generation = 5, .md5 = MD5_A);
+    ADD_REPLICA(.volume = VOLUME_C, .generation = 5, .md5 = MD5_A);
+
+    reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_MOVED);
+    EXPECT_RECORD(.state = KEY_LIVE, .generation = 5, .locations = 2, .garbage = 0);
     ck_assert(record_has_file(&got.record, replica_at("c:1")));
 }
 END_TEST
 
 START_TEST(one_unlinked_replica_unlinks_the_key)
 {
-    index_says("L1 live 5 larder " MD5_A " a:1,b:1", "");
-    add_copy(0, 5, MD5_A)->unlinked = true;
-    add_copy(1, 5, MD5_A);
-    reconciles_to(RESOLVE_UNLINKED, KEY_UNLINKED, 5, 2, 0);
+    SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,b:1");
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 5, .md5 = MD5_A, .unlinked = true);
+    ADD_REPLICA(.volume = VOLUME_B, .generation = 5, .md5 = MD5_A);
+
+    reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_UNLINKED);
+    EXPECT_RECORD(.state = KEY_UNLINKED, .generation = 5, .locations = 2, .garbage = 0);
 }
 END_TEST
 
 /* Plain servers store neither the MD5 nor the unlinked state, but the index does. */
-START_TEST(the_index_knows_what_files_do_not_tell)
+START_TEST(the_index_supplies_the_md5_and_the_unlinked_state)
 {
-    index_says("L1 unlinked 5 larder " MD5_A " a:1,b:1", "");
-    add_copy(0, 5, "");
-    add_copy(1, 5, "");
-    reconciles_to(RESOLVE_SAME, KEY_UNLINKED, 5, 2, 0);
+    SET_INDEX_RECORD(.value = "L1 unlinked 5 larder " MD5_A " a:1,b:1");
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 5, .md5 = "");
+    ADD_REPLICA(.volume = VOLUME_B, .generation = 5, .md5 = "");
+
+    reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_SAME);
+    EXPECT_RECORD(.state = KEY_UNLINKED, .generation = 5, .locations = 2, .garbage = 0);
     ck_assert_str_eq(got.record.md5, MD5_A);
 }
 END_TEST
 
 START_TEST(the_md5_in_the_index_outweighs_the_majority)
 {
-    index_says("L1 live 5 larder " MD5_A " a:1,b:1,c:1", "");
-    add_copy(0, 5, MD5_B);
-    add_copy(1, 5, MD5_B);
-    add_copy(2, 5, MD5_A);
-    reconciles_to(RESOLVE_MOVED, KEY_LIVE, 5, 1, 2);
+    SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,b:1,c:1");
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 5, .md5 = MD5_B);
+    ADD_REPLICA(.volume = VOLUME_B, .generation = 5, .md5 = MD5_B);
+    ADD_REPLICA(.volume = VOLUME_C, .generation = 5, .md5 = MD5_A);
+
+    reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_MOVED);
+    EXPECT_RECORD(.state = KEY_LIVE, .generation = 5, .locations = 1, .garbage = 2);
     ck_assert_str_eq(got.record.md5, MD5_A);
     ck_assert(record_has_file(&got.record, replica_at("c:1")));
 }
@@ -250,8 +364,12 @@ END_TEST
 
 START_TEST(garbage_without_a_file_is_dropped)
 {
-    index_says("", "W1;garbage 5 larder a:1;");
-    reconciles_to(RESOLVE_WORK, KEY_ABSENT, 0, 0, 0);
+    SET_INDEX_RECORD(.work = "W1\ngarbage 5 larder a:1\n");
+
+    reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_WORK);
+    EXPECT_RECORD(.state = KEY_ABSENT, .locations = 0, .garbage = 0);
 }
 END_TEST
 
@@ -259,50 +377,78 @@ END_TEST
 
 /* A key that was completely removed starts again at generation 0. A file with a lower generation
  * than the index has may therefore be the newer object, and its time must decide. */
-enum { BACKUP_MS = 1000000, BEFORE = BACKUP_MS - 60000, AFTER = BACKUP_MS + 60000 };
+enum { BACKUP_MS = 1000000, BEFORE_BACKUP = BACKUP_MS - 60000, AFTER_BACKUP = BACKUP_MS + 60000 };
 
+/* Adds two replicas of generation 0 with the content MD5_B. */
 static void add_generation_0_at(uint64_t created)
 {
-    backup_ms = BACKUP_MS;
-    add_copy(0, 0, MD5_B)->created = created;
-    add_copy(1, 0, MD5_B)->created = created;
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 0, .md5 = MD5_B, .created = created);
+    ADD_REPLICA(.volume = VOLUME_B, .generation = 0, .md5 = MD5_B, .created = created);
 }
 
 START_TEST(generation_0_after_the_backup_overwrites_the_key)
 {
-    index_says("L1 live 5 larder " MD5_A " a:1,b:1", "");
-    add_generation_0_at(AFTER);
-    reconciles_to(RESOLVE_OVERWRITTEN, KEY_LIVE, 0, 2, 0);
+    SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,b:1");
+    backup_ms = BACKUP_MS;
+    add_generation_0_at(AFTER_BACKUP);
+
+    reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_OVERWRITTEN);
+    EXPECT_RECORD(.state = KEY_LIVE, .generation = 0, .locations = 2, .garbage = 0);
     ck_assert_str_eq(got.record.md5, MD5_B);
-    record_free(&got.record);
-    backup_ms = 0; /* If the backup's time is unknown, the index is believed. */
-    reconciles_to(RESOLVE_DELETED, KEY_DELETED, 0, 0, 2);
+}
+END_TEST
+
+START_TEST(generation_0_is_obsolete_if_the_time_of_the_backup_is_unknown)
+{
+    SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,b:1");
+    backup_ms = 0;
+    add_generation_0_at(AFTER_BACKUP);
+
+    reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_DELETED);
+    EXPECT_RECORD(.state = KEY_DELETED, .locations = 0, .garbage = 2);
 }
 END_TEST
 
 START_TEST(generation_0_after_the_backup_ends_a_deletion)
 {
-    index_says("", "W1;tombstone 5;garbage 5 larder a:1;");
-    add_generation_0_at(AFTER);
-    reconciles_to(RESOLVE_NEW, KEY_LIVE, 0, 2, 0);
+    SET_INDEX_RECORD(.work = "W1\ntombstone 5\ngarbage 5 larder a:1\n");
+    backup_ms = BACKUP_MS;
+    add_generation_0_at(AFTER_BACKUP);
+
+    reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_NEW);
+    EXPECT_RECORD(.state = KEY_LIVE, .generation = 0, .locations = 2, .garbage = 0);
     ck_assert(!got.record.has_tombstone);
 }
 END_TEST
 
 START_TEST(generation_0_after_the_backup_is_not_unlinked)
 {
-    index_says("L1 unlinked 0 larder " MD5_A " a:1,b:1", "");
-    add_generation_0_at(AFTER);
-    reconciles_to(RESOLVE_MOVED, KEY_LIVE, 0, 2, 0);
+    SET_INDEX_RECORD(.value = "L1 unlinked 0 larder " MD5_A " a:1,b:1");
+    backup_ms = BACKUP_MS;
+    add_generation_0_at(AFTER_BACKUP);
+
+    reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_MOVED);
+    EXPECT_RECORD(.state = KEY_LIVE, .generation = 0, .locations = 2, .garbage = 0);
 }
 END_TEST
 
 START_TEST(generation_0_after_the_backup_inherits_no_md5)
 {
-    index_says("L1 live 0 larder " MD5_A " a:1,b:1", "");
-    add_generation_0_at(AFTER);
-    group.files.items[0].md5[0] = group.files.items[1].md5[0] = 0;
+    SET_INDEX_RECORD(.value = "L1 live 0 larder " MD5_A " a:1,b:1");
+    backup_ms = BACKUP_MS;
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 0, .md5 = "", .created = AFTER_BACKUP);
+    ADD_REPLICA(.volume = VOLUME_B, .generation = 0, .md5 = "", .created = AFTER_BACKUP);
+
     reconcile();
+
     ck_assert_int_eq(got.record.state, KEY_LIVE);
     ck_assert_str_eq(got.record.md5, "");
 }
@@ -311,52 +457,89 @@ END_TEST
 /* One replica is newer than the backup, but an older replica shows that the object is the same. */
 START_TEST(one_replica_from_before_the_backup_keeps_the_record)
 {
-    index_says("L1 unlinked 0 larder " MD5_A " a:1,b:1", "");
+    SET_INDEX_RECORD(.value = "L1 unlinked 0 larder " MD5_A " a:1,b:1");
     backup_ms = BACKUP_MS;
-    add_copy(0, 0, "")->created = BEFORE;
-    add_copy(2, 0, "")->created = AFTER;
-    reconciles_to(RESOLVE_MOVED, KEY_UNLINKED, 0, 2, 0);
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 0, .md5 = "", .created = BEFORE_BACKUP);
+    ADD_REPLICA(.volume = VOLUME_C, .generation = 0, .md5 = "", .created = AFTER_BACKUP);
+
+    reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_MOVED);
+    EXPECT_RECORD(.state = KEY_UNLINKED, .generation = 0, .locations = 2, .garbage = 0);
     ck_assert_str_eq(got.record.md5, MD5_A);
 }
 END_TEST
 
 START_TEST(generation_0_from_before_the_backup_stays_deleted)
 {
-    index_says("", "W1;tombstone 5;garbage 0 larder a:1;");
-    add_generation_0_at(BEFORE);
-    reconciles_to(RESOLVE_WORK, KEY_DELETED, 0, 0, 2);
+    SET_INDEX_RECORD(.work = "W1\ntombstone 5\ngarbage 0 larder a:1\n");
+    backup_ms = BACKUP_MS;
+    add_generation_0_at(BEFORE_BACKUP);
+
+    reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_WORK);
+    EXPECT_RECORD(.state = KEY_DELETED, .locations = 0, .garbage = 2);
 }
 END_TEST
 
-START_TEST(a_tombstone_on_a_volume_counts_always)
+START_TEST(a_tombstone_on_a_volume_deletes_even_a_new_generation_0)
 {
-    index_says("L1 live 5 larder " MD5_A " a:1,b:1", "");
-    add_generation_0_at(AFTER);
-    add_mark(&group.tombstones, 2, 0);
-    reconciles_to(RESOLVE_DELETED, KEY_DELETED, 0, 0, 2);
+    SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,b:1");
+    backup_ms = BACKUP_MS;
+    add_generation_0_at(AFTER_BACKUP);
+    add_tombstone(VOLUME_C, /*generation=*/0);
+
+    reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_DELETED);
+    EXPECT_RECORD(.state = KEY_DELETED, .locations = 0, .garbage = 2);
 }
 END_TEST
 
 /* The older version is on a volume that has returned. */
 START_TEST(a_deleted_version_beside_a_new_generation_0_is_garbage)
 {
-    index_says("", "W1;tombstone 5;garbage 5 larder c:1;");
-    add_generation_0_at(AFTER);
-    add_copy(2, 5, MD5_A)->created = BEFORE;
-    reconciles_to(RESOLVE_NEW, KEY_LIVE, 0, 2, 1);
+    SET_INDEX_RECORD(.work = "W1\ntombstone 5\ngarbage 5 larder c:1\n");
+    backup_ms = BACKUP_MS;
+    add_generation_0_at(AFTER_BACKUP);
+    ADD_REPLICA(.volume = VOLUME_C, .generation = 5, .md5 = MD5_A, .created = BEFORE_BACKUP);
+
+    reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_NEW);
+    EXPECT_RECORD(.state = KEY_LIVE, .generation = 0, .locations = 2, .garbage = 1);
 }
 END_TEST
 
-/* Generations after 0 come from a clock, which was ahead when it gave 900. The cases: the index has
- * that generation as deleted, or as live. */
-START_TEST(a_lower_generation_after_the_backup_wins)
+/* Generations after 0 come from a clock. In the following tests, it was ahead when it gave 900. */
+START_TEST(a_lower_generation_after_the_backup_ends_a_deletion)
 {
-    index_says(_i ? "L1 live 900 larder " MD5_A " a:1,b:1" : "",
-               _i ? "" : "W1;tombstone 900;garbage 900 larder c:1;");
+    SET_INDEX_RECORD(.work = "W1\ntombstone 900\ngarbage 900 larder c:1\n");
     backup_ms = BACKUP_MS;
-    add_copy(0, 7, MD5_B)->created = AFTER;
-    add_mark(&group.tombstones, 1, 3);
-    reconciles_to(_i ? RESOLVE_OVERWRITTEN : RESOLVE_NEW, KEY_LIVE, 7, 1, 0);
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 7, .md5 = MD5_B, .created = AFTER_BACKUP);
+    add_tombstone(VOLUME_B, /*generation=*/3);
+
+    reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_NEW);
+    EXPECT_RECORD(.state = KEY_LIVE, .generation = 7, .locations = 1, .garbage = 0);
+    ck_assert_uint_eq(got.record.tombstone, 3);
+    ck_assert(!got.may_be_old);
+}
+END_TEST
+
+START_TEST(a_lower_generation_after_the_backup_overwrites_the_key)
+{
+    SET_INDEX_RECORD(.value = "L1 live 900 larder " MD5_A " a:1,b:1");
+    backup_ms = BACKUP_MS;
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 7, .md5 = MD5_B, .created = AFTER_BACKUP);
+    add_tombstone(VOLUME_B, /*generation=*/3);
+
+    reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_OVERWRITTEN);
+    EXPECT_RECORD(.state = KEY_LIVE, .generation = 7, .locations = 1, .garbage = 0);
     ck_assert_uint_eq(got.record.tombstone, 3);
     ck_assert(!got.may_be_old);
 }
@@ -364,33 +547,67 @@ END_TEST
 
 START_TEST(a_lower_generation_that_may_be_an_orphan_is_reported)
 {
-    index_says("L1 live 900 larder " MD5_A " a:1,b:1", "");
+    SET_INDEX_RECORD(.value = "L1 live 900 larder " MD5_A " a:1,b:1");
     backup_ms = BACKUP_MS;
-    add_copy(0, 7, MD5_B)->created = BEFORE;
-    reconciles_to(RESOLVE_OVERWRITTEN, KEY_LIVE, 7, 1, 0);
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 7, .md5 = MD5_B, .created = BEFORE_BACKUP);
+
+    reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_OVERWRITTEN);
+    EXPECT_RECORD(.state = KEY_LIVE, .generation = 7, .locations = 1, .garbage = 0);
     ck_assert(got.may_be_old);
 }
 END_TEST
 
-/* The cases: the version is in quarantine, or its volume was excluded. */
-START_TEST(only_a_newer_file_displaces_a_version_in_doubt)
+START_TEST(a_file_from_before_the_backup_leaves_a_quarantined_version)
 {
-    index_says("L1 live 900 larder " MD5_A " c:1", "");
+    SET_INDEX_RECORD(.value = "L1 live 900 larder " MD5_A " c:1");
     backup_ms = BACKUP_MS;
-    if (_i)
-        unseen = "c:1";
-    else
-        add_mark(&group.quarantined, 2, 900);
+    add_quarantined_file(VOLUME_C, /*generation=*/900);
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 7, .md5 = MD5_B, .created = BEFORE_BACKUP);
 
-    /* A file from before the backup leaves the record alone. */
-    add_copy(0, 7, MD5_B)->created = BEFORE;
     reconcile();
+
     ck_assert_int_eq(got.change, RESOLVE_KEPT);
-    record_free(&got.record);
+}
+END_TEST
 
-    /* A file from after the backup replaces the version, although its generation is lower. */
-    group.files.items[0].created = AFTER;
+START_TEST(a_file_from_after_the_backup_replaces_a_quarantined_version)
+{
+    SET_INDEX_RECORD(.value = "L1 live 900 larder " MD5_A " c:1");
+    backup_ms = BACKUP_MS;
+    add_quarantined_file(VOLUME_C, /*generation=*/900);
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 7, .md5 = MD5_B, .created = AFTER_BACKUP);
+
     reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_OVERWRITTEN);
+    ck_assert_uint_eq(got.record.generation, 7);
+}
+END_TEST
+
+START_TEST(a_file_from_before_the_backup_leaves_a_version_on_a_skipped_volume)
+{
+    SET_INDEX_RECORD(.value = "L1 live 900 larder " MD5_A " c:1");
+    backup_ms = BACKUP_MS;
+    unseen = "c:1";
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 7, .md5 = MD5_B, .created = BEFORE_BACKUP);
+
+    reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_KEPT);
+}
+END_TEST
+
+START_TEST(a_file_from_after_the_backup_replaces_a_version_on_a_skipped_volume)
+{
+    SET_INDEX_RECORD(.value = "L1 live 900 larder " MD5_A " c:1");
+    backup_ms = BACKUP_MS;
+    unseen = "c:1";
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 7, .md5 = MD5_B, .created = AFTER_BACKUP);
+
+    reconcile();
+
     ck_assert_int_eq(got.change, RESOLVE_OVERWRITTEN);
     ck_assert_uint_eq(got.record.generation, 7);
 }
@@ -398,30 +615,40 @@ END_TEST
 
 START_TEST(a_generation_that_the_index_lists_as_garbage_stays_obsolete)
 {
-    index_says("L1 live 900 larder " MD5_A " a:1,b:1", "W1;garbage 7 larder a:1;");
+    SET_INDEX_RECORD(.value = "L1 live 900 larder " MD5_A " a:1,b:1",
+                     .work = "W1\ngarbage 7 larder a:1\n");
     backup_ms = BACKUP_MS;
-    add_copy(0, 7, MD5_B)->created = AFTER;
-    reconciles_to(RESOLVE_DELETED, KEY_DELETED, 0, 0, 1);
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 7, .md5 = MD5_B, .created = AFTER_BACKUP);
+
+    reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_DELETED);
+    EXPECT_RECORD(.state = KEY_DELETED, .locations = 0, .garbage = 1);
 }
 END_TEST
 
-/* --- A volume was left out --- */
+/* --- The scan skips a volume --- */
 
 START_TEST(a_key_without_files_is_kept_if_a_volume_is_skipped)
 {
     unseen = "c:1";
-    index_says("L1 live 5 larder " MD5_A " a:1,b:1", "");
-    reconcile(); /* The object may have been moved to that volume. */
+    SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,b:1");
+
+    reconcile();
+
+    /* The object may have been moved to the skipped volume. */
     ck_assert_int_eq(got.change, RESOLVE_KEPT);
 }
 END_TEST
 
-START_TEST(a_tombstone_leaves_no_doubt)
+START_TEST(a_tombstone_deletes_the_key_although_a_volume_is_skipped)
 {
     unseen = "c:1";
-    index_says("L1 live 5 larder " MD5_A " a:1,c:1", "");
-    add_mark(&group.tombstones, 1, 5);
+    SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,c:1");
+    add_tombstone(VOLUME_B, /*generation=*/5);
+
     reconcile();
+
     ck_assert_int_eq(got.change, RESOLVE_DELETED);
     ck_assert_int_eq(got.record.state, KEY_DELETED);
     ck_assert_uint_ge(got.record.garbage.count, 1); /* c:1 may still have a file. */
@@ -431,73 +658,125 @@ END_TEST
 START_TEST(a_replica_on_a_skipped_volume_stays_listed)
 {
     unseen = "c:1";
-    index_says("L1 live 5 larder " MD5_A " a:1,c:1", "W1;garbage 3 larder c:1;");
-    add_copy(0, 5, MD5_A);
-    reconciles_to(RESOLVE_WORK, KEY_LIVE, 5, 2, 1);
-    record_free(&got.record);
-    /* An unseen replica of an older version does not count. */
-    add_copy(0, 7, MD5_B);
-    reconciles_to(RESOLVE_OVERWRITTEN, KEY_LIVE, 7, 1, 3); /* It becomes garbage too. */
+    SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,c:1",
+                     .work = "W1\ngarbage 3 larder c:1\n");
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 5, .md5 = MD5_A);
+
+    reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_WORK);
+    EXPECT_RECORD(.state = KEY_LIVE, .generation = 5, .locations = 2, .garbage = 1);
+}
+END_TEST
+
+START_TEST(an_overwritten_replica_on_a_skipped_volume_becomes_garbage)
+{
+    unseen = "c:1";
+    SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1,c:1",
+                     .work = "W1\ngarbage 3 larder c:1\n");
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 5, .md5 = MD5_A);
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 7, .md5 = MD5_B);
+
+    reconcile();
+
+    ck_assert_int_eq(got.change, RESOLVE_OVERWRITTEN);
+    EXPECT_RECORD(.state = KEY_LIVE, .generation = 7, .locations = 1, .garbage = 3);
     ck_assert_uint_eq(got.record.garbage.list[1].generation, 5);
     ck_assert_str_eq(got.record.garbage.list[1].location, "c:1");
 }
 END_TEST
 
-/* The index lists a write in progress as garbage, here generation 7 on "c:1". The cases: nothing
- * contradicts the write, a tombstone covers it, or a later write has replaced it. */
+/* The index lists a write in progress as garbage, here generation 7 on "c:1". */
 START_TEST(a_write_to_a_skipped_volume_may_be_the_object)
 {
-    index_says("L1 live 5 larder " MD5_A " a:1", "W1;garbage 7 larder c:1;");
+    SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1",
+                     .work = "W1\ngarbage 7 larder c:1\n");
     unseen = "c:1";
-    if (_i == 1)
-        add_mark(&group.tombstones, 0, 7);
-    if (_i == 2)
-        add_copy(0, 9, MD5_B);
+
     reconcile();
-    ck_assert_int_eq(got.may_hide_newer, _i == 0);
-    ck_assert_int_eq(got.record.garbage.count == 0, _i == 0);
+
+    ck_assert(got.may_hide_newer);
+    ck_assert_uint_eq(got.record.garbage.count, 0);
+}
+END_TEST
+
+START_TEST(a_write_to_a_skipped_volume_is_garbage_if_a_tombstone_covers_it)
+{
+    SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1",
+                     .work = "W1\ngarbage 7 larder c:1\n");
+    unseen = "c:1";
+    add_tombstone(VOLUME_A, /*generation=*/7);
+
+    reconcile();
+
+    ck_assert(!got.may_hide_newer);
+    ck_assert_uint_gt(got.record.garbage.count, 0);
+}
+END_TEST
+
+START_TEST(a_write_to_a_skipped_volume_is_garbage_after_a_later_write)
+{
+    SET_INDEX_RECORD(.value = "L1 live 5 larder " MD5_A " a:1",
+                     .work = "W1\ngarbage 7 larder c:1\n");
+    unseen = "c:1";
+    ADD_REPLICA(.volume = VOLUME_A, .generation = 9, .md5 = MD5_B);
+
+    reconcile();
+
+    ck_assert(!got.may_hide_newer);
+    ck_assert_uint_gt(got.record.garbage.count, 0);
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {an_unchanged_key_stays_the_same,
-                                  an_unchanged_record_of_minikeyvalue_stays_the_same,
-                                  a_key_that_the_index_lacks_is_new,
-                                  a_higher_generation_overwrites_the_key,
-                                  a_key_without_files_was_deleted,
-                                  a_tombstone_makes_a_remaining_replica_garbage,
-                                  an_older_version_does_not_come_back,
-                                  a_deleted_version_does_not_come_back,
-                                  earlier_garbage_may_be_a_replica_now,
-                                  a_moved_replica_is_listed_at_its_new_volume,
-                                  one_unlinked_replica_unlinks_the_key,
-                                  the_index_knows_what_files_do_not_tell,
-                                  the_md5_in_the_index_outweighs_the_majority,
-                                  garbage_without_a_file_is_dropped,
-                                  generation_0_after_the_backup_overwrites_the_key,
-                                  generation_0_after_the_backup_ends_a_deletion,
-                                  generation_0_after_the_backup_is_not_unlinked,
-                                  generation_0_after_the_backup_inherits_no_md5,
-                                  one_replica_from_before_the_backup_keeps_the_record,
-                                  generation_0_from_before_the_backup_stays_deleted,
-                                  a_tombstone_on_a_volume_counts_always,
-                                  a_deleted_version_beside_a_new_generation_0_is_garbage,
-                                  a_generation_that_the_index_lists_as_garbage_stays_obsolete,
-                                  a_lower_generation_that_may_be_an_orphan_is_reported,
-                                  a_key_without_files_is_kept_if_a_volume_is_skipped,
-                                  a_tombstone_leaves_no_doubt,
-                                  a_replica_on_a_skipped_volume_stays_listed,
-                                  NULL};
-    Suite *suite = suite_create("tool/reconcile");
+    const TTest *const tests[] = {
+        an_unchanged_key_stays_the_same,
+        an_unchanged_record_of_minikeyvalue_stays_the_same,
+        a_key_that_the_index_lacks_is_new,
+        a_higher_generation_overwrites_the_key,
+        a_key_without_files_was_deleted,
+        a_tombstone_makes_a_remaining_replica_garbage,
+        an_older_version_does_not_come_back,
+        a_deleted_version_does_not_come_back,
+        a_version_newer_than_the_deleted_one_is_new,
+        earlier_garbage_may_be_a_replica_now,
+        a_moved_replica_is_listed_at_its_new_volume,
+        one_unlinked_replica_unlinks_the_key,
+        the_index_supplies_the_md5_and_the_unlinked_state,
+        the_md5_in_the_index_outweighs_the_majority,
+        garbage_without_a_file_is_dropped,
+        generation_0_after_the_backup_overwrites_the_key,
+        generation_0_is_obsolete_if_the_time_of_the_backup_is_unknown,
+        generation_0_after_the_backup_ends_a_deletion,
+        generation_0_after_the_backup_is_not_unlinked,
+        generation_0_after_the_backup_inherits_no_md5,
+        one_replica_from_before_the_backup_keeps_the_record,
+        generation_0_from_before_the_backup_stays_deleted,
+        a_tombstone_on_a_volume_deletes_even_a_new_generation_0,
+        a_deleted_version_beside_a_new_generation_0_is_garbage,
+        a_generation_that_the_index_lists_as_garbage_stays_obsolete,
+        a_lower_generation_that_may_be_an_orphan_is_reported,
+        a_key_without_files_is_kept_if_a_volume_is_skipped,
+        a_tombstone_deletes_the_key_although_a_volume_is_skipped,
+        a_lower_generation_after_the_backup_ends_a_deletion,
+        a_lower_generation_after_the_backup_overwrites_the_key,
+        a_file_from_before_the_backup_leaves_a_quarantined_version,
+        a_file_from_after_the_backup_replaces_a_quarantined_version,
+        a_file_from_before_the_backup_leaves_a_version_on_a_skipped_volume,
+        a_file_from_after_the_backup_replaces_a_version_on_a_skipped_volume,
+        a_write_to_a_skipped_volume_may_be_the_object,
+        a_write_to_a_skipped_volume_is_garbage_if_a_tombstone_covers_it,
+        a_write_to_a_skipped_volume_is_garbage_after_a_later_write,
+        a_replica_on_a_skipped_volume_stays_listed,
+        an_overwritten_replica_on_a_skipped_volume_becomes_garbage,
+        NULL};
+    Suite *suite = suite_create("tool_resolve_known");
     TCase *tcase = suite_case(suite, "reconcile", tests);
     tcase_add_checked_fixture(tcase, setup, teardown);
     tcase_add_loop_test(tcase, quarantined_last_replicas_are_reported, 0,
-                        ROW_COUNT(last_copies_rows));
+                        ROW_COUNT(last_replicas_rows));
     tcase_add_loop_test(tcase, other_evidence_outweighs_a_quarantined_file, 0,
                         ROW_COUNT(quarantine_rows));
-    tcase_add_loop_test(tcase, a_lower_generation_after_the_backup_wins, 0, 2);
-    tcase_add_loop_test(tcase, only_a_newer_file_displaces_a_version_in_doubt, 0, 2);
-    tcase_add_loop_test(tcase, a_write_to_a_skipped_volume_may_be_the_object, 0, 3);
     return suite_run(suite);
 }

@@ -3,177 +3,280 @@
  *
  * A key's replicas are spread over the zones, and a volume's *share* of the keys follows its
  * weight. A volume cannot be chosen twice for a key, so placement uses corrected *effective
- * weights*. checked(i, id) records a health check in which volume i responds with that ID, or does
- * not respond if it is NULL.
+ * weights*. Each test starts with an empty table (`volumes`) for three replicas. Its volumes are
+ * numbered from 0 in the order in which they are added.
  */
 #include "master/volumes/volumes.h"
 
 #include "common/format/placement/shares.h"
 #include "master/volumes/placement/spread.h"
 #include "tests/unit/master/volumes/volumes_fixture.h"
+#include "tests/unit/rows.h"
 
-enum { REPLICAS = 3, VOLUMES_MAX = 12 };
+enum { REPLICAS = 3, VOLUMES_MAX = 12, DOWN_AFTER_MS = 600000, DEFAULT_WEIGHT = 0 };
 
-/* Sets the zone and weight of the volume "vA:1", "vB:1" and so on, and adds it if necessary. */
-static void set_volume(size_t number, const char *zone, unsigned weight)
-{
-    const char name[] = {'v', (char)('A' + number), ':', '1', 0};
-    struct volume_facts facts;
-    (void)volumes_facts(volumes, name, &facts);
-    ck_assert_ptr_null(zoning_parse_zone(&facts.zoning, zone));
-    facts.zoning.weight = (uint64_t)weight * WEIGHT_ONE;
-    ck_assert_int_eq(volumes_set(volumes, name, &facts), ST_OK);
-}
+#define NO_ZONE "" /* The volume is then a zone of its own. */
 
-static struct volume_facts facts_of(size_t number)
-{
-    const char name[] = {'v', (char)('A' + number), ':', '1', 0};
-    struct volume_facts facts;
-    ck_assert(volumes_facts(volumes, name, &facts));
-    return facts;
-}
+static const char *const names[VOLUMES_MAX] = {"vA:1", "vB:1", "vC:1", "vD:1", "vE:1", "vF:1",
+                                               "vG:1", "vH:1", "vI:1", "vJ:1", "vK:1", "vL:1"};
 
 static void empty_table(void)
 {
     be_quiet();
     fake_now = 1000;
-    volumes = volumes_new(1, 600000);
+    volumes = volumes_new(/*subvolumes=*/1, DOWN_AFTER_MS);
     ck_assert_ptr_nonnull(volumes);
     volumes_set_replicas(volumes, REPLICAS);
 }
 
-/* Volumes 0 to 2 are in zone "a", 3 to 5 in "b" and 6 to 8 in "c", with the weights 1, 2 and 4. */
-static void add_three_zones(void)
+/* Sets the volume's zone and weight, and adds the volume if necessary. */
+static void set_volume(size_t number, const char *zone, unsigned weight)
 {
-    static const char *const zones[] = {"a", "b", "c"};
-    for (size_t i = 0; i < 9; i++)
-        set_volume(i, zones[i / 3], 1U << i % 3);
+    struct volume_facts facts;
+    (void)volumes_facts(volumes, names[number], &facts);
+    ck_assert_ptr_null(zoning_parse_zone(&facts.zoning, zone));
+    facts.zoning.weight = (uint64_t)weight * WEIGHT_ONE;
+    ck_assert_int_eq(volumes_set(volumes, names[number], &facts), ST_OK);
 }
 
-static void set_key(unsigned number)
-{
-    key.len = (size_t)snprintf(key.bytes, sizeof key.bytes, "/photos/%u.jpg", number);
-}
+/* A layout is an array of these, which ends at an entry without a zone. */
+struct layout_volume {
+    const char *zone;
+    unsigned weight;
+};
 
-/* Returns a bit for each volume that gets a replica of the key with this number. */
-static unsigned chosen_for(unsigned number, size_t replicas)
-{
-    struct ranked *list;
-    size_t count;
-    unsigned bits = 0;
-    set_key(number);
-    if (volumes_wanted(volumes, &key, replicas, &list, &count) || count != replicas)
-        ck_abort_msg("no placement for key %u", number);
-    for (size_t i = 0; i < count; i++)
-        bits |= 1U << (list[i].location[1] - 'A');
-    free(list);
-    return bits;
-}
-
-START_TEST(each_volume_holds_its_share)
-{
-    enum { KEYS = 100000 };
-    unsigned held[9] = {0};
-    add_three_zones();
-
-    /* Every key has a replica in each zone. One octal digit stands for a zone's volumes. */
-    for (unsigned k = 0; k < KEYS; k++) {
-        unsigned bits = chosen_for(k, REPLICAS);
-        if (!(bits & 07) || !(bits & 070) || !(bits & 0700))
-            ck_abort_msg("key %u lacks a zone: %o", k, bits);
-        for (size_t i = 0; i < 9; i++)
-            held[i] += bits >> i & 1;
+#define THREE_ZONES                                                                                \
+    {                                                                                              \
+        {"a", 1}, {"a", 2}, {"a", 4}, {"b", 1}, {"b", 2}, {"b", 4}, {"c", 1}, {"c", 2},            \
+        {                                                                                          \
+            "c", 4                                                                                 \
+        }                                                                                          \
     }
 
-    /* The weights in each zone are 1, 2 and 4. */
-    for (size_t i = 0; i < 9; i++)
-        ck_assert_double_eq_tol(held[i] / (KEYS * (1U << i % 3) / 7.0), 1, 0.05);
-}
-END_TEST
-
-/* Sets the volumes from a text such as "a1 b2 -4", which has each one's zone ("-" for none) and
- * weight. Returns their number. */
-static size_t set_layout(const char *text)
+/* Returns the number of volumes. */
+static size_t add_layout(const struct layout_volume *layout)
 {
     size_t count = 0;
-    for (char *end; *text; text = end + (*end == ' ')) {
-        const char zone[] = {(char)(*text == '-' ? 0 : *text), 0};
-        set_volume(count++, zone, (unsigned)strtoul(text + 1, &end, 10));
-    }
+    for (; layout[count].zone; count++)
+        set_volume(count, layout[count].zone, layout[count].weight);
     return count;
 }
 
-#define THREE_ZONES "a1 a2 a4 b1 b2 b4 c1 c2 c4"
+static void pass_health_check(size_t number)
+{
+    (void)checked(number, /*id=*/"");
+}
 
-/* Several replicas are chosen from one group here, so the weights need a correction. */
+static void miss_health_check(size_t number)
+{
+    (void)checked(number, /*id=*/NULL);
+}
+
+static struct key numbered_key(unsigned number)
+{
+    struct key result = {0};
+    result.len = (size_t)snprintf(result.bytes, sizeof result.bytes, "/photos/%u.jpg", number);
+    return result;
+}
+
+/* Says which volumes get a replica of a key. */
+struct choice {
+    bool has[VOLUMES_MAX];
+};
+
+static struct choice choose(unsigned key_number, size_t replicas)
+{
+    const struct key object = numbered_key(key_number);
+    struct ranked *list;
+    size_t count;
+    ck_assert_int_eq(volumes_wanted(volumes, &object, replicas, &list, &count), ST_OK);
+    ck_assert_uint_eq(count, replicas);
+
+    struct choice choice = {0};
+    for (size_t i = 0; i < count; i++) {
+        int number = list[i].location[1] - 'A'; /* See `names`. */
+        choice.has[number] = true;
+    }
+    free(list);
+    return choice;
+}
+
+static unsigned replicas_in_zone(const struct choice *choice, const struct layout_volume *layout,
+                                 const char *zone)
+{
+    unsigned count = 0;
+    for (size_t i = 0; layout[i].zone; i++)
+        if (choice->has[i] && strcmp(layout[i].zone, zone) == 0)
+            count++;
+    return count;
+}
+
+/* Checks that the number of replicas is within 5% of the expected one. */
+static void expect_about(unsigned held, double expected)
+{
+    ck_assert_double_eq_tol(held / expected, 1, 0.05);
+}
+
+START_TEST(each_zone_gets_a_replica_and_each_volume_its_share)
+{
+    enum { KEYS = 100000, ZONE_WEIGHT = 1 + 2 + 4 };
+    static const struct layout_volume layout[VOLUMES_MAX] = THREE_ZONES;
+    size_t count = add_layout(layout);
+
+    unsigned held[VOLUMES_MAX] = {0};
+    for (unsigned k = 0; k < KEYS; k++) {
+        const struct choice choice = choose(k, REPLICAS);
+        ck_assert_uint_eq(replicas_in_zone(&choice, layout, "a"), 1);
+        ck_assert_uint_eq(replicas_in_zone(&choice, layout, "b"), 1);
+        ck_assert_uint_eq(replicas_in_zone(&choice, layout, "c"), 1);
+        for (size_t i = 0; i < count; i++)
+            held[i] += choice.has[i];
+    }
+
+    for (size_t i = 0; i < count; i++)
+        expect_about(held[i], (double)KEYS * layout[i].weight / ZONE_WEIGHT);
+}
+END_TEST
+
+/* Several replicas are chosen from one group of volumes here, so the weights need a correction. */
+static const struct share_row {
+    const char *name;
+    unsigned replicas;
+    struct layout_volume layout[VOLUMES_MAX];
+    /* The fraction of the keys that each volume should hold. It is the volume's weight, times the
+     * replicas that its group gets, divided by the group's weight. */
+    double shares[VOLUMES_MAX];
+} share_rows[] = {
+    {.name = "one zone",
+     .replicas = 3,
+     .layout =
+         {{"a", 1}, {"a", 2}, {"a", 4}, {"a", 1}, {"a", 2}, {"a", 4}, {"a", 1}, {"a", 2}, {"a", 4}},
+     .shares = {1 * 3.0 / 21, 2 * 3.0 / 21, 4 * 3.0 / 21, 1 * 3.0 / 21, 2 * 3.0 / 21, 4 * 3.0 / 21,
+                1 * 3.0 / 21, 2 * 3.0 / 21, 4 * 3.0 / 21}},
+    {.name = "no zones",
+     .replicas = 2,
+     .layout = {{NO_ZONE, 1}, {NO_ZONE, 1}, {NO_ZONE, 4}, {NO_ZONE, 4}, {NO_ZONE, 4}},
+     .shares = {1 * 2.0 / 14, 1 * 2.0 / 14, 4 * 2.0 / 14, 4 * 2.0 / 14, 4 * 2.0 / 14}},
+    {.name = "fewer zones than replicas",
+     .replicas = 3,
+     .layout = {{"a", 1}, {"a", 2}, {"a", 4}, {"b", 1}, {"b", 2}, {"b", 4}},
+     .shares = {1 * 3.0 / 14, 2 * 3.0 / 14, 4 * 3.0 / 14, 1 * 3.0 / 14, 2 * 3.0 / 14,
+                4 * 3.0 / 14}},
+    {.name = "more zones than replicas",
+     .replicas = 3,
+     .layout = {{"a", 1},
+                {"a", 1},
+                {"a", 1},
+                {"b", 1},
+                {"b", 1},
+                {"c", 1},
+                {"c", 1},
+                {"d", 1},
+                {"d", 1},
+                {"e", 1}},
+     .shares = {1 * 3.0 / 10, 1 * 3.0 / 10, 1 * 3.0 / 10, 1 * 3.0 / 10, 1 * 3.0 / 10, 1 * 3.0 / 10,
+                1 * 3.0 / 10, 1 * 3.0 / 10, 1 * 3.0 / 10, 1 * 3.0 / 10}},
+    {.name = "a heavy volume holds at most one replica of every key",
+     .replicas = 3,
+     .layout = {{"a", 1}, {"a", 1}, {"a", 2}, {"a", 20}},
+     .shares = {1 * 2.0 / 4, 1 * 2.0 / 4, 2 * 2.0 / 4, 20 * 1.0 / 20}},
+    {.name = "the lighter of two zones holds a replica of every key",
+     .replicas = 3,
+     .layout = {{"a", 8}, {"a", 8}, {"a", 4}, {"b", 1}, {"b", 2}},
+     .shares = {8 * 2.0 / 20, 8 * 2.0 / 20, 4 * 2.0 / 20, 1 * 1.0 / 3, 2 * 1.0 / 3}},
+};
+
 START_TEST(light_volumes_get_no_more_than_their_share)
 {
     enum { KEYS = 30000 };
-    static const struct {
-        unsigned replicas;
-        const char *layout;
-        double keys_per_weight[VOLUMES_MAX]; /* A 0 repeats the previous value. */
-    } cases[] = {{3, "a1 a2 a4 a1 a2 a4 a1 a2 a4", {3.0 / 21}},
-                 {2, "-1 -1 -4 -4 -4", {2.0 / 14}},
-                 {3, "a1 a2 a4 b1 b2 b4", {3.0 / 14}},
-                 {3, "a1 a1 a1 b1 b1 c1 c1 d1 d1 e1", {3.0 / 10}},
-                 /* A volume holds at most everything, and a zone of two holds at least that. */
-                 {3, "a1 a1 a2 a20", {2.0 / 4, 0, 0, 1.0 / 20}},
-                 {3, "a8 a8 a4 b1 b2", {2.0 / 20, 0, 0, 1.0 / 3}}};
+    const struct share_row *row = &share_rows[_i];
+    size_t count = add_layout(row->layout);
+    volumes_set_replicas(volumes, row->replicas);
 
     unsigned held[VOLUMES_MAX] = {0};
-    size_t count = set_layout(cases[_i].layout);
-    volumes_set_replicas(volumes, cases[_i].replicas);
-    for (unsigned k = 0; k < KEYS; k++)
-        for (unsigned bits = chosen_for(k, cases[_i].replicas); bits; bits &= bits - 1)
-            held[__builtin_ctz(bits)]++;
-
-    /* Each volume is within 5% of its share. */
-    double rate = 0;
-    for (size_t i = 0; i < count; i++) {
-        struct volume_facts facts = facts_of(i);
-        rate = cases[_i].keys_per_weight[i] > 0 ? cases[_i].keys_per_weight[i] : rate;
-        double share = (double)KEYS * rate * (double)facts.zoning.weight / (double)WEIGHT_ONE;
-        ck_assert_double_eq_tol(held[i] / share, 1, 0.05);
+    for (unsigned k = 0; k < KEYS; k++) {
+        const struct choice choice = choose(k, row->replicas);
+        for (size_t i = 0; i < count; i++)
+            held[i] += choice.has[i];
     }
+
+    for (size_t i = 0; i < count; i++)
+        expect_about(held[i], (double)KEYS * row->shares[i]);
 }
 END_TEST
+
+static const struct addition_row {
+    const char *name;
+    struct layout_volume layout[VOLUMES_MAX];
+    struct layout_volume added;
+    bool old_volumes_gain_nothing;
+} addition_rows[] = {
+    {.name = "a light volume in an old zone",
+     .layout = THREE_ZONES,
+     .added = {.zone = "a", .weight = 1},
+     .old_volumes_gain_nothing = true},
+    {.name = "a medium volume in an old zone",
+     .layout = THREE_ZONES,
+     .added = {.zone = "b", .weight = 2},
+     .old_volumes_gain_nothing = true},
+    {.name = "a heavy volume in an old zone",
+     .layout = THREE_ZONES,
+     .added = {.zone = "c", .weight = 4},
+     .old_volumes_gain_nothing = true},
+    {.name = "a volume that outweighs its zone",
+     .layout = THREE_ZONES,
+     .added = {.zone = "a", .weight = 16},
+     .old_volumes_gain_nothing = true},
+    {.name = "a new zone of the same weight",
+     .layout = THREE_ZONES,
+     .added = {.zone = "d", .weight = 7},
+     .old_volumes_gain_nothing = false},
+    {.name = "a light new zone",
+     .layout = THREE_ZONES,
+     .added = {.zone = "d", .weight = 1},
+     .old_volumes_gain_nothing = false},
+    {.name = "one zone with unequal weights",
+     .layout = {{"a", 1}, {"a", 2}, {"a", 4}, {"a", 1}, {"a", 2}, {"a", 4}, {"a", 2}, {"a", 4}},
+     .added = {.zone = "a", .weight = 1},
+     .old_volumes_gain_nothing = false},
+    {.name = "one zone with equal weights",
+     .layout = {{"a", 2}, {"a", 2}, {"a", 2}, {"a", 2}},
+     .added = {.zone = "a", .weight = 2},
+     .old_volumes_gain_nothing = true},
+};
 
 /* The new volume's share is its part of the total weight. Moves between old volumes count too. */
 START_TEST(a_new_volume_moves_little_more_than_its_share)
 {
     enum { KEYS = 20000 };
-    static const struct {
-        const char *layout, *zone;
-        unsigned weight;
-        bool exact; /* Nothing moves between the old volumes. */
-    } added[] = {{THREE_ZONES, "a", 1, true},
-                 {THREE_ZONES, "b", 2, true},
-                 {THREE_ZONES, "c", 4, true},
-                 {THREE_ZONES, "a", 16, true},
-                 {THREE_ZONES, "d", 7, false},
-                 {THREE_ZONES, "d", 1, false},
-                 {"a1 a2 a4 a1 a2 a4 a2 a4", "a", 1, false},
-                 {"a2 a2 a2 a2", "a", 2, true}};
-
-    static unsigned before[KEYS];
-    unsigned moved = 0;
-    size_t count = set_layout(added[_i].layout);
+    const struct addition_row *row = &addition_rows[_i];
+    const size_t old_count = add_layout(row->layout);
+    static struct choice before[KEYS];
     for (unsigned k = 0; k < KEYS; k++)
-        before[k] = chosen_for(k, REPLICAS);
+        before[k] = choose(k, REPLICAS);
 
-    set_volume(count, added[_i].zone, added[_i].weight);
+    const size_t new_volume = old_count;
+    set_volume(new_volume, row->added.zone, row->added.weight);
+
+    unsigned moved = 0;
+    unsigned moved_to_old_volumes = 0;
     for (unsigned k = 0; k < KEYS; k++) {
-        unsigned gained = chosen_for(k, REPLICAS) & ~before[k];
-        if (added[_i].exact && gained & ~(1U << count))
-            ck_abort_msg("key %u moved between old volumes", k);
-        moved += (unsigned)__builtin_popcount(gained);
+        const struct choice after = choose(k, REPLICAS);
+        for (size_t i = 0; i <= new_volume; i++) {
+            if (!after.has[i] || before[k].has[i])
+                continue;
+            moved++;
+            if (i != new_volume)
+                moved_to_old_volumes++;
+        }
     }
+    if (row->old_volumes_gain_nothing)
+        ck_row(moved_to_old_volumes == 0);
 
-    double total = 0;
-    for (size_t i = 0; i <= count; i++)
-        total += (double)facts_of(i).zoning.weight / (double)WEIGHT_ONE;
-    double share = (double)KEYS * (double)REPLICAS * added[_i].weight / total;
+    unsigned total_weight = row->added.weight;
+    for (size_t i = 0; i < old_count; i++)
+        total_weight += row->layout[i].weight;
+    double share = (double)KEYS * (double)REPLICAS * row->added.weight / total_weight;
     ck_assert_double_le(moved / share, 1.2);
     ck_assert_double_ge(moved / share, 0.5);
 }
@@ -182,208 +285,311 @@ END_TEST
 START_TEST(only_a_removed_volume_changes_the_other_weights)
 {
     enum { KEYS = 2000 };
-    static unsigned without[KEYS], with[KEYS];
-    size_t last = set_layout("a1 a2 a4 a4 a2");
+    static const struct layout_volume layout[VOLUMES_MAX] = {
+        {"a", 1}, {"a", 2}, {"a", 4}, {"a", 4}, {"a", 2}};
+    const size_t old_count = add_layout(layout);
+    static struct choice without_extra[KEYS];
     for (unsigned k = 0; k < KEYS; k++)
-        without[k] = chosen_for(k, REPLICAS);
-    set_volume(last, "a", 4);
-    for (unsigned k = 0; k < KEYS; k++)
-        with[k] = chosen_for(k, REPLICAS);
+        without_extra[k] = choose(k, REPLICAS);
 
-    /* A lost volume gives up its keys, and no other replica moves. The volume misses its checks for
-     * longer than the table's 600,000 ms, and volumes_loss_count() then marks it as lost. */
-    for (unsigned i = 0; i < 5; i++, fake_now += 700000)
-        (void)checked(last, NULL);
-    (void)volumes_loss_count(volumes);
-    ck_assert(!volumes_keeps(volumes, "vF:1"));
+    const size_t extra = old_count;
+    set_volume(extra, "a", /*weight=*/4);
+    static struct choice with_extra[KEYS];
     for (unsigned k = 0; k < KEYS; k++)
-        ck_assert_uint_eq(with[k] & ~chosen_for(k, REPLICAS), with[k] & 1U << last);
+        with_extra[k] = choose(k, REPLICAS);
+
+    /* The extra volume misses its checks for too long, and volumes_loss_count() marks it as lost.
+     */
+    for (unsigned i = 0; i < 5; i++) {
+        miss_health_check(extra);
+        fake_now += DOWN_AFTER_MS + 100000;
+    }
+    (void)volumes_loss_count(volumes);
+    ck_assert(!volumes_keeps(volumes, names[extra]));
+
+    /* The lost volume gives up its keys, and no other replica moves. */
+    for (unsigned k = 0; k < KEYS; k++) {
+        const struct choice now = choose(k, REPLICAS);
+        ck_assert(!now.has[extra]);
+        for (size_t i = 0; i < old_count; i++)
+            if (with_extra[k].has[i])
+                ck_assert(now.has[i]);
+    }
 
     /* After its removal, placement is as if it had never existed. */
-    struct volume_facts facts = facts_of(last);
+    struct volume_facts facts;
+    ck_assert(volumes_facts(volumes, names[extra], &facts));
     facts.removed = true;
-    ck_assert_int_eq(volumes_set(volumes, "vF:1", &facts), ST_OK);
-    for (unsigned k = 0; k < KEYS; k++)
-        ck_assert_uint_eq(chosen_for(k, REPLICAS), without[k]);
+    ck_assert_int_eq(volumes_set(volumes, names[extra], &facts), ST_OK);
+    for (unsigned k = 0; k < KEYS; k++) {
+        const struct choice now = choose(k, REPLICAS);
+        ck_assert_mem_eq(now.has, without_extra[k].has, sizeof now.has);
+    }
 }
 END_TEST
 
 /* Masters and `larder rebuild` list the volumes in different orders, and may be different builds.
- * Each run therefore uses another order, and must get exactly these numbers. */
+ * Every order must therefore give exactly these numbers. */
 START_TEST(effective_weights_are_always_the_same)
 {
-    static const char *const names[] = {"vA:1", "vB:1", "vC:1", "vD:1", "vE:1"};
-    static const struct zoning zonings[] = {{"a", 1}, {"b", 2}, {"a", 4}, {"b", 2}, {"a", 3}};
-    static const uint64_t expected[] = {284319325, 193445127, 3059670664, 193445127, 903469695};
-    struct share list[5];
-    for (size_t i = 0; i < 5; i++) {
-        size_t v = (i * 2 + (size_t)_i) % 5;
-        list[i] = (struct share){.volume = v, .name = names[v], .zoning = &zonings[v]};
+    enum { COUNT = 5 };
+    static const struct {
+        struct zoning zoning;
+        uint64_t effective_weight;
+    } expected[COUNT] = {
+        {.zoning = {.zone = "a", .weight = 1}, .effective_weight = 284319325},
+        {.zoning = {.zone = "b", .weight = 2}, .effective_weight = 193445127},
+        {.zoning = {.zone = "a", .weight = 4}, .effective_weight = 3059670664},
+        {.zoning = {.zone = "b", .weight = 2}, .effective_weight = 193445127},
+        {.zoning = {.zone = "a", .weight = 3}, .effective_weight = 903469695},
+    };
+    static const size_t orders[][COUNT] = {
+        {0, 2, 4, 1, 3}, {1, 3, 0, 2, 4}, {2, 4, 1, 3, 0}, {3, 0, 2, 4, 1}, {4, 1, 3, 0, 2}};
+
+    FOR_EACH (order, orders) {
+        struct share list[COUNT];
+        for (size_t i = 0; i < COUNT; i++) {
+            size_t number = (*order)[i];
+            list[i] = (struct share){
+                .volume = number, .name = names[number], .zoning = &expected[number].zoning};
+        }
+
+        shares_compute(list, COUNT, REPLICAS);
+
+        for (size_t i = 0; i < COUNT; i++)
+            ck_assert_uint_eq(list[i].effective_weight, expected[list[i].volume].effective_weight);
     }
-    shares_compute(list, 5, REPLICAS);
-    for (size_t i = 0; i < 5; i++)
-        ck_assert_uint_eq(list[i].effective_weight, expected[list[i].volume]);
 }
 END_TEST
+
+static const uint64_t equal_weights[] = {1, WEIGHT_ONE, 1000000ULL * WEIGHT_ONE};
 
 /* Equal weights of any size rank the volumes as placement without weights does, and the table
  * chooses the first three of that ranking. */
 START_TEST(equal_weights_keep_the_order_of_the_scores)
 {
-    static const char *const names[] = {"vA:1", "vB:1", "vC:1", "vD:1", "vE:1"};
-    static const uint64_t weights[] = {1, WEIGHT_ONE, 1000000ULL * WEIGHT_ONE};
-    const uint64_t w = weights[_i], equal[] = {w, w, w, w, w};
-    for (size_t i = 0; i < 5; i++)
-        set_volume(i, "", 0);
+    enum { COUNT = 5, SUBVOLUMES = 10 };
+    uint64_t weights[COUNT];
+    for (size_t i = 0; i < COUNT; i++) {
+        weights[i] = equal_weights[_i];
+        set_volume(i, NO_ZONE, DEFAULT_WEIGHT);
+    }
 
     for (unsigned k = 0; k < 3000; k++) {
-        struct location plain[5], weighted[5];
-        unsigned bits = chosen_for(k, REPLICAS);
-        bool same = !placement_rank(&key, names, 5, 10, plain) &&
-                    !placement_rank_weighted(&key, names, equal, 5, 10, weighted);
-        for (size_t i = 0; i < 5 && same; i++)
-            same = !strcmp(plain[i].name, weighted[i].name) &&
-                   (bits >> plain[i].volume & 1) == (i < REPLICAS);
-        if (!same)
-            ck_abort_msg("key %u is placed differently", k);
+        const struct key object = numbered_key(k);
+        struct location plain[COUNT];
+        ck_assert_int_eq(placement_rank(&object, names, COUNT, SUBVOLUMES, plain), ST_OK);
+        struct location weighted[COUNT];
+        ck_assert_int_eq(
+            placement_rank_weighted(&object, names, weights, COUNT, SUBVOLUMES, weighted), ST_OK);
+        const struct choice choice = choose(k, REPLICAS);
+
+        for (size_t rank = 0; rank < COUNT; rank++) {
+            ck_assert_str_eq(weighted[rank].name, plain[rank].name);
+            ck_assert(choice.has[plain[rank].volume] == (rank < REPLICAS));
+        }
     }
 }
 END_TEST
 
-/* The weights do not outweigh the zones. The bits 07 are the volumes of "big", and 070 those of
- * "small". */
-START_TEST(two_zones_share_the_replicas_evenly)
+START_TEST(two_zones_share_the_replicas_evenly_whatever_their_weights)
 {
-    for (size_t i = 0; i < 6; i++)
-        set_volume(i, i < 3 ? "big" : "small", i < 3 ? 100 : 1);
+    static const struct layout_volume layout[VOLUMES_MAX] = {
+        {"big", 100}, {"big", 100}, {"big", 100}, {"small", 1}, {"small", 1}, {"small", 1}};
+    (void)add_layout(layout);
+
     for (unsigned k = 0; k < 500; k++) {
-        unsigned three = chosen_for(k, 3);
-        ck_assert(three & 07 && three & 070);
-        ck_assert_int_eq(__builtin_popcount(chosen_for(k, 4) & 07), 2);
+        const struct choice three = choose(k, /*replicas=*/3);
+        ck_assert_uint_ge(replicas_in_zone(&three, layout, "big"), 1);
+        ck_assert_uint_ge(replicas_in_zone(&three, layout, "small"), 1);
+
+        const struct choice four = choose(k, /*replicas=*/4);
+        ck_assert_uint_eq(replicas_in_zone(&four, layout, "big"), 2);
     }
 }
 END_TEST
 
-/* Reads use placement_offer() and writes use spread_choose(), so the two must agree:
- * volumes_lookup() returns true if the locations are those that a write would choose. The memo
- * caches that result. It is carried from one layout to the next, and must not keep an outdated
- * result. */
+/* --- Reads and writes --- */
+
+/* Reads use placement_offer() and writes use spread_choose(), so the two must agree. */
+
+static void add_all_volumes_without_zones(void)
+{
+    for (size_t i = 0; i < VOLUMES_MAX; i++)
+        set_volume(i, NO_ZONE, DEFAULT_WEIGHT);
+}
+
+static void change_a_random_volume(unsigned *seed)
+{
+    static const char *const zones[] = {NO_ZONE, "a", "b", "c"};
+    size_t number = (size_t)rand_r(seed) % VOLUMES_MAX;
+    const char *zone = zones[rand_r(seed) % ROW_COUNT(zones)];
+    unsigned weight = (unsigned)rand_r(seed) % 5;
+    set_volume(number, zone, weight);
+}
+
+/* The locations of a key's replicas, in the order of placement. */
+struct placement {
+    size_t count;
+    char locations[VOLUMES_MAX][sizeof "vA:1"];
+};
+
+static struct placement placement_for_write(const struct key *object, size_t wanted)
+{
+    struct placement placement = {0};
+    struct ranked *list;
+    ck_assert_int_eq(volumes_wanted(volumes, object, wanted, &list, &placement.count), ST_OK);
+    for (size_t i = 0; i < placement.count; i++)
+        memcpy(placement.locations[i], list[i].location, sizeof placement.locations[i]);
+    free(list);
+    return placement;
+}
+
+/* Returns whether a read finds that a write would choose these locations. `memo` caches that
+ * result, and is 0 at first. */
+static bool read_agrees(const struct key *object, size_t wanted, const struct placement *placement,
+                        uint64_t *memo)
+{
+    const char *locations[VOLUMES_MAX];
+    for (size_t i = 0; i < placement->count; i++)
+        locations[i] = placement->locations[i];
+
+    SCOPED_BUF text = BUF_INIT;
+    struct replica_status replicas[VOLUMES_MAX];
+    return volumes_lookup(volumes, object, wanted, locations, placement->count, &text, replicas,
+                          memo);
+}
+
 START_TEST(reads_agree_with_writes_in_random_layouts)
 {
-    static const char *const zones[] = {"", "a", "b", "c"};
+    add_all_volumes_without_zones();
     unsigned seed = 1;
-    char old[REPLICAS][8] = {""};
-    const char *const old_locations[] = {old[0], old[1], old[2]};
-    uint64_t memo = 0;
-    for (size_t i = 0; i < VOLUMES_MAX; i++)
-        set_volume(i, "", 0);
 
     for (unsigned round = 0; round < 2000; round++) {
-        struct ranked *list;
-        struct replica_status replicas[VOLUMES_MAX];
-        const char *locations[VOLUMES_MAX];
-        struct buf text = BUF_INIT;
-        size_t count, wanted = round % 2 ? REPLICAS : 1 + (size_t)rand_r(&seed) % VOLUMES_MAX;
+        change_a_random_volume(&seed);
+        const struct key object = numbered_key(round);
+        size_t wanted = 1 + (size_t)rand_r(&seed) % VOLUMES_MAX;
 
-        size_t changed = (size_t)rand_r(&seed) % VOLUMES_MAX;
-        const char *zone = zones[rand_r(&seed) % 4];
-        set_volume(changed, zone, (unsigned)rand_r(&seed) % 5);
-        set_key(round % 2 ? 0 : round);
+        const struct placement placement = placement_for_write(&object, wanted);
 
-        ck_assert_int_eq(volumes_wanted(volumes, &key, wanted, &list, &count), ST_OK);
-        for (size_t i = 0; i < count; i++)
-            locations[i] = list[i].location;
-        ck_assert(volumes_lookup(volumes, &key, wanted, locations, count, &text, replicas,
-                                 &(uint64_t){0}));
-
-        /* Every other round asks about the same key and locations, with the old memo. */
-        if (round % 2) {
-            bool same = true;
-            for (size_t i = 0; i < REPLICAS; i++) {
-                if (round == 1)
-                    memcpy(old[i], locations[i], sizeof "vA:1");
-                same = same && !strcmp(old[i], locations[i]);
-            }
-            ck_assert_int_eq(
-                volumes_lookup(volumes, &key, wanted, old_locations, count, &text, replicas, &memo),
-                same);
-        }
-
-        buf_free(&text);
-        free(list);
+        uint64_t empty_memo = 0;
+        ck_assert(read_agrees(&object, wanted, &placement, &empty_memo));
     }
 }
 END_TEST
+
+/* Every round asks about the key's first locations, with the memo from the previous layout. */
+START_TEST(a_change_of_the_layout_outdates_the_memo)
+{
+    add_all_volumes_without_zones();
+    unsigned seed = 1;
+    change_a_random_volume(&seed);
+    const struct key object = numbered_key(0);
+    const struct placement first = placement_for_write(&object, REPLICAS);
+    uint64_t memo = 0;
+    ck_assert(read_agrees(&object, REPLICAS, &first, &memo));
+
+    unsigned rounds_with_other_locations = 0;
+    for (unsigned round = 0; round < 2000; round++) {
+        change_a_random_volume(&seed);
+        const struct placement now = placement_for_write(&object, REPLICAS);
+        uint64_t empty_memo = 0;
+        ck_assert(read_agrees(&object, REPLICAS, &now, &empty_memo));
+
+        bool is_unchanged = memcmp(now.locations, first.locations, sizeof now.locations) == 0;
+        ck_assert(read_agrees(&object, REPLICAS, &first, &memo) == is_unchanged);
+        if (!is_unchanged)
+            rounds_with_other_locations++;
+    }
+    ck_assert_uint_gt(rounds_with_other_locations, 0);
+}
+END_TEST
+
+/* --- Failures --- */
 
 static enum spread_fit always_fits(const void *arg UNUSED, const struct ranked *location UNUSED)
 {
     return SPREAD_FIT;
 }
 
+/* A spare replaces a volume that fails during a write. */
 START_TEST(every_chosen_zone_has_a_spare)
 {
-    add_three_zones();
-    for (unsigned k = 0; k < 200; k++) {
-        struct ranked *list;
-        struct spread spread = {.fit = always_fits};
-        unsigned zones = 0;
+    enum { SPARES = 3 };
+    static const struct layout_volume layout[VOLUMES_MAX] = THREE_ZONES;
+    (void)add_layout(layout);
 
-        set_key(k);
-        ck_assert_int_eq(volumes_rank(volumes, &key, &list, &spread.ranked_count), ST_OK);
+    for (unsigned k = 0; k < 200; k++) {
+        const struct key object = numbered_key(k);
+        struct spread spread = {.fit = always_fits};
+        struct ranked *list;
+        ck_assert_int_eq(volumes_rank(volumes, &object, &list, &spread.ranked_count), ST_OK);
         spread.ranked = list;
+
         spread_choose(&spread, REPLICAS);
         spread_add_spares(&spread);
-        ck_assert_uint_eq(spread.count, 6);
 
-        /* The three spares, which replace a volume that fails during a write, are in three
-         * different zones. A zone's number is that of its first volume: 0, 3 or 6. */
+        /* The spares follow the replicas. A zone's number is that of its first volume. */
+        ck_assert_uint_eq(spread.count, REPLICAS + SPARES);
+        struct choice spare_zones = {0};
         for (size_t i = REPLICAS; i < spread.count; i++)
-            zones |= 1U << spread.chosen[i]->zone / 3;
-        ck_assert_uint_eq(zones, 07);
+            spare_zones.has[spread.chosen[i]->zone] = true;
+        ck_assert_uint_eq(replicas_in_zone(&spare_zones, layout, "a"), 1);
+        ck_assert_uint_eq(replicas_in_zone(&spare_zones, layout, "b"), 1);
+        ck_assert_uint_eq(replicas_in_zone(&spare_zones, layout, "c"), 1);
         free(list);
     }
 }
 END_TEST
 
-/* A rise of the loss count makes the master sweep the index for keys to repair. "a" and "A" are the
- * same zone, so the three replicas span only two. Zone "c" is down at first. */
+/* A rise of the loss count makes the master sweep the index for keys to repair. */
 START_TEST(a_zone_that_returns_causes_one_sweep)
 {
+    /* The key is on the first three volumes. They span only two zones, because "a" and "A" are the
+     * same zone. Zone "c" is down. */
+    enum { VOLUME_IN_C = 3 };
+    static const struct layout_volume layout[VOLUMES_MAX] = {
+        {"a", DEFAULT_WEIGHT}, {"A", DEFAULT_WEIGHT}, {"b", DEFAULT_WEIGHT}, {"c", DEFAULT_WEIGHT}};
+    (void)add_layout(layout);
+    for (size_t i = 0; i < VOLUME_IN_C; i++)
+        pass_health_check(i);
+    miss_health_check(VOLUME_IN_C);
+    const struct key object = numbered_key(0);
     const char *const locations[] = {"vA:1", "vB:1", "vC:1"};
-    static const char *const zones[] = {"a", "A", "b", "c"};
-    set_key(0);
-    for (size_t i = 0; i < 4; i++) {
-        set_volume(i, zones[i], 0);
-        (void)checked(i, i < 3 ? "" : NULL);
-    }
+    const size_t count = ROW_COUNT(locations);
 
     /* The replicas lack a zone, but cannot be spread while that zone is down. */
-    uint64_t count = volumes_loss_count(volumes);
-    ck_assert(volumes_lack_zones(volumes, locations, 3, REPLICAS));
-    ck_assert(!volumes_lack_zones(volumes, locations, 3, 2));
-    ck_assert_int_eq(volumes_spreading(volumes, &key, locations, 3, REPLICAS), SPREADING_DONE);
-    ck_assert_uint_eq(volumes_loss_count(volumes), count);
+    const uint64_t losses = volumes_loss_count(volumes);
+    ck_assert(volumes_lack_zones(volumes, locations, count, REPLICAS));
+    ck_assert(!volumes_lack_zones(volumes, locations, count, /*wanted=*/2));
+    ck_assert_int_eq(volumes_spreading(volumes, &object, locations, count, REPLICAS),
+                     SPREADING_DONE);
+    ck_assert_uint_eq(volumes_loss_count(volumes), losses);
 
-    /* The zone's return counts once. */
-    (void)checked(3, "");
-    ck_assert_int_eq(volumes_spreading(volumes, &key, locations, 3, REPLICAS), SPREADING_POSSIBLE);
-    ck_assert_uint_eq(volumes_loss_count(volumes), count + 1);
-    ck_assert_uint_eq(volumes_loss_count(volumes), count + 1);
+    /* The zone's return counts once, however often the count is read. */
+    pass_health_check(VOLUME_IN_C);
+    ck_assert_int_eq(volumes_spreading(volumes, &object, locations, count, REPLICAS),
+                     SPREADING_POSSIBLE);
+    ck_assert_uint_eq(volumes_loss_count(volumes), losses + 1);
+    ck_assert_uint_eq(volumes_loss_count(volumes), losses + 1);
 }
 END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{each_volume_holds_its_share, 1},
-                                   {light_volumes_get_no_more_than_their_share, 6},
-                                   {a_new_volume_moves_little_more_than_its_share, 8},
-                                   {only_a_removed_volume_changes_the_other_weights, 1},
-                                   {effective_weights_are_always_the_same, 5},
-                                   {equal_weights_keep_the_order_of_the_scores, 3},
-                                   {two_zones_share_the_replicas_evenly, 1},
-                                   {reads_agree_with_writes_in_random_layouts, 1},
-                                   {every_chosen_zone_has_a_spare, 1},
-                                   {a_zone_that_returns_causes_one_sweep, 1},
-                                   {NULL, 0}};
+    /* Each test has its number of runs. */
+    const struct played tests[] = {
+        {each_zone_gets_a_replica_and_each_volume_its_share, 1},
+        {light_volumes_get_no_more_than_their_share, ROW_COUNT(share_rows)},
+        {a_new_volume_moves_little_more_than_its_share, ROW_COUNT(addition_rows)},
+        {only_a_removed_volume_changes_the_other_weights, 1},
+        {effective_weights_are_always_the_same, 1},
+        {equal_weights_keep_the_order_of_the_scores, ROW_COUNT(equal_weights)},
+        {two_zones_share_the_replicas_evenly_whatever_their_weights, 1},
+        {reads_agree_with_writes_in_random_layouts, 1},
+        {a_change_of_the_layout_outdates_the_memo, 1},
+        {every_chosen_zone_has_a_spare, 1},
+        {a_zone_that_returns_causes_one_sweep, 1},
+        {NULL, 0}};
     return play_all("master_volumes_zones", tests, empty_table, no_volumes);
 }
