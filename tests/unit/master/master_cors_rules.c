@@ -1,66 +1,92 @@
 /* CORS rules: a request gets the first rule whose patterns match, as fnmatch() sees it. */
 #include <fnmatch.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/base/buf.h"
 #include "common/format/xml.h"
 #include "master/buckets/cors_rules.h"
 #include "tests/unit/suite.h"
 
-/* Makes a word of one to four letters. With `wildcard`, it usually has one '*'. */
-static void random_word(char word[5], bool wildcard, unsigned *seed)
+enum { ROUNDS = 3000, RULES = 8, WORD_MAX = 4, NO_RULE = -1 };
+
+static unsigned seed = 1;
+
+static int random_below(int limit)
 {
-    int len = 1 + rand_r(seed) % 4;
-    for (int i = 0; i < len; i++)
-        word[i] = "aAb"[rand_r(seed) % 3];
-    word[len] = 0;
-    if (wildcard && rand_r(seed) % 4)
-        word[rand_r(seed) % len] = '*';
+    return rand_r(&seed) % limit;
 }
 
-START_TEST(random_rules_match_like_globs)
+/* The alphabet is small, so that many words match. */
+static void random_word(char word[WORD_MAX + 1])
 {
-    unsigned seed = 1;
-    for (int round = 0; round < 3000; round++) {
-        char origin[5], header[5], origins[5], headers[5];
-        struct buf text = BUF_INIT;
-        struct setting_error error;
-        void *rules = NULL;
-        int expected = -1;
-        bool any_origin;
-        random_word(origin, false, &seed);
-        random_word(header, false, &seed);
+    int len = 1 + random_below(WORD_MAX);
+    for (int i = 0; i < len; i++)
+        word[i] = "aAb"[random_below(3)];
+    word[len] = 0;
+}
 
-        /* Each of the eight rules has its position as its ID. `expected` becomes the first rule
-         * that allows a GET with this origin and header, and stays -1 if there is none. */
-        buf_adds(&text, "<CORSConfiguration>");
-        for (int i = 0; i < 8; i++) {
-            bool reads = rand_r(&seed) % 4;
-            random_word(origins, true, &seed);
-            random_word(headers, true, &seed);
-            buf_addf(&text,
-                     "<CORSRule><ID>%d</ID><AllowedOrigin>%s</AllowedOrigin><AllowedMethod>%s"
-                     "</AllowedMethod><AllowedHeader>%s</AllowedHeader></CORSRule>",
-                     i, origins, reads ? "GET" : "PUT", headers);
-            if (expected < 0 && reads && !fnmatch(origins, origin, FNM_CASEFOLD) &&
-                !fnmatch(headers, header, FNM_CASEFOLD))
-                expected = i;
+/* Three of four patterns have one '*'. */
+static void random_pattern(char pattern[WORD_MAX + 1])
+{
+    random_word(pattern);
+    if (random_below(4) != 0)
+        pattern[random_below((int)strlen(pattern))] = '*';
+}
+
+/* Appends a random rule, and returns whether it allows a GET with this origin and header. */
+static bool add_random_rule(struct buf *document, int id, const char *origin, const char *header)
+{
+    bool allows_get = random_below(4) != 0;
+    char origin_pattern[WORD_MAX + 1];
+    random_pattern(origin_pattern);
+    char header_pattern[WORD_MAX + 1];
+    random_pattern(header_pattern);
+
+    buf_addf(document,
+             "<CORSRule><ID>%d</ID><AllowedOrigin>%s</AllowedOrigin><AllowedMethod>%s"
+             "</AllowedMethod><AllowedHeader>%s</AllowedHeader></CORSRule>",
+             id, origin_pattern, allows_get ? "GET" : "PUT", header_pattern);
+
+    return allows_get && fnmatch(origin_pattern, origin, FNM_CASEFOLD) == 0 &&
+           fnmatch(header_pattern, header, FNM_CASEFOLD) == 0;
+}
+
+START_TEST(a_request_gets_the_first_rule_that_matches)
+{
+    for (int round = 0; round < ROUNDS; round++) {
+        char origin[WORD_MAX + 1];
+        random_word(origin);
+        char header[WORD_MAX + 1];
+        random_word(header);
+
+        int expected_id = NO_RULE;
+        SCOPED_BUF document = BUF_INIT;
+        buf_adds(&document, "<CORSConfiguration>");
+        for (int id = 0; id < RULES; id++) {
+            bool matches = add_random_rule(&document, id, origin, header);
+            if (matches && expected_id == NO_RULE)
+                expected_id = id;
         }
-        buf_adds(&text, "</CORSConfiguration>");
+        buf_adds(&document, "</CORSConfiguration>");
+        void *rules = NULL;
+        struct setting_error error;
+        ck_assert(cors_rules_kind.parse("b", document.data, document.len, &rules, &error));
 
-        ck_assert(cors_rules_kind.parse("b", text.data, text.len, &rules, &error));
+        bool any_origin;
         const struct xml *rule = cors_rules_match(rules, origin, "GET", header, &any_origin);
-        ck_assert_int_eq(rule ? *xml_text(rule, "ID") - '0' : -1, expected);
 
+        long found_id = rule ? strtol(xml_text(rule, "ID"), NULL, 10) : NO_RULE;
+        ck_assert_int_eq(found_id, expected_id);
         cors_rules_kind.free(rules);
-        buf_free(&text);
     }
 }
 END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("cors_rules");
-    suite_case(suite, "cors_rules", (const TTest *const[]){random_rules_match_like_globs, NULL});
+    Suite *suite = suite_create("master_cors_rules");
+    suite_case(suite, "cors_rules",
+               (const TTest *const[]){a_request_gets_the_first_rule_that_matches, NULL});
     return suite_run(suite);
 }

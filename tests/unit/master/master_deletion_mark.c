@@ -8,31 +8,45 @@
 
 #include "master/buckets/deletion_mark.h"
 #include "master/buckets/value.h"
+#include "tests/unit/rows.h"
 #include "tests/unit/suite.h"
 
 START_TEST(only_a_positive_number_is_a_mark)
 {
     static const struct {
+        const char *name;
         const char *json;
         uint64_t mark;
         bool unknown; /* The master cannot understand the settings. */
     } cases[] = {
-        {"{\"number\":1}", DELETION_MARK_NONE, false},
-        {"{\"number\":1,\"deleting\":\"1\"}", DELETION_MARK_CANCELLED, false},
-        {"{\"number\":1,\"deleting\":\"1800000000000\"}", 1800000000000, false},
-        {"{\"number\":1,\"deleting\":\"0\"}", DELETION_MARK_NONE, true},
-        {"{\"number\":1,\"deleting\":\"yes\"}", DELETION_MARK_NONE, true},
+        {.name = "no mark", .json = "{\"number\":1}", .mark = DELETION_MARK_NONE},
+        {.name = "a cancelled deletion",
+         .json = "{\"number\":1,\"deleting\":\"1\"}",
+         .mark = DELETION_MARK_CANCELLED},
+        {.name = "a time",
+         .json = "{\"number\":1,\"deleting\":\"1800000000000\"}",
+         .mark = 1800000000000},
+        {.name = "zero",
+         .json = "{\"number\":1,\"deleting\":\"0\"}",
+         .mark = DELETION_MARK_NONE,
+         .unknown = true},
+        {.name = "not a number",
+         .json = "{\"number\":1,\"deleting\":\"yes\"}",
+         .mark = DELETION_MARK_NONE,
+         .unknown = true},
     };
 
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+    FOR_EACH (row, cases) {
         struct setting_error error;
         struct bucket_settings *settings =
-            settings_decode("b", cases[i].json, strlen(cases[i].json), &error);
-        ck_assert_ptr_nonnull(settings);
-        ck_assert_uint_eq(deletion_mark_of(settings), cases[i].mark);
-        ck_assert(settings->unknown == cases[i].unknown);
+            settings_decode("b", row->json, strlen(row->json), &error);
+
+        ck_row(settings != NULL);
+        ck_row(deletion_mark_of(settings) == row->mark);
+        ck_row(settings->unknown == row->unknown);
         /* A bucket exists for as long as it has a mark. */
-        ck_assert(!cases[i].mark || bucket_settings_keep_bucket(settings));
+        if (row->mark != DELETION_MARK_NONE)
+            ck_row(bucket_settings_keep_bucket(settings));
         bucket_settings_release(settings);
     }
 }
@@ -42,24 +56,23 @@ START_TEST(a_mark_is_stale_after_its_lifetime_or_a_failover)
 {
     enum { NOW = 1000000, LIFETIME = DELETION_MARK_LIFETIME_MS };
     static const struct {
+        const char *name;
         uint64_t mark;
-        uint64_t leading_ms; /* When this master became the leader. */
+        uint64_t leader_since; /* When this master became the leader. */
         bool stale;
     } cases[] = {
-        {NOW, 0, false},
-        {NOW - LIFETIME, 0, false},
-        {NOW - LIFETIME - 1, 0, true},
-        {NOW + LIFETIME, 0, false}, /* Another shard's clock is ahead. */
-        {NOW + LIFETIME + 1, 0, true},
-        {NOW - 10, NOW - 10, false},
-        {NOW - 10, NOW - 9, true},     /* The mark was made under an earlier leader. */
-        {NOW - 10, NOW + 5000, false}, /* The clock has been set back. */
+        {"a new mark", .mark = NOW, .stale = false},
+        {"at the end of its lifetime", .mark = NOW - LIFETIME, .stale = false},
+        {"after its lifetime", .mark = NOW - LIFETIME - 1, .stale = true},
+        {"another shard's clock is ahead", .mark = NOW + LIFETIME, .stale = false},
+        {"that clock is too far ahead", .mark = NOW + LIFETIME + 1, .stale = true},
+        {"made under this leader", .mark = NOW - 10, .leader_since = NOW - 10, .stale = false},
+        {"made under an earlier leader", .mark = NOW - 10, .leader_since = NOW - 9, .stale = true},
+        {"the clock was set back", .mark = NOW - 10, .leader_since = NOW + 5000, .stale = false},
     };
 
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
-        ck_assert_msg(deletion_mark_is_stale(cases[i].mark, cases[i].leading_ms, NOW) ==
-                          cases[i].stale,
-                      "case %zu", i);
+    FOR_EACH (row, cases)
+        ck_row(deletion_mark_is_stale(row->mark, row->leader_since, NOW) == row->stale);
 }
 END_TEST
 

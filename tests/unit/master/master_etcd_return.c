@@ -9,65 +9,109 @@
 
 #include "tests/unit/suite.h"
 
-/* Each case lists commits: the time in seconds, the member's state, and whether a test is due. */
-static const struct commit {
-    unsigned seconds;
-    enum own_member member;
-    bool is_due;
-} cases[][8] = {
-    /* A member that is in use needs no test. */
-    {{100, OWN_IN_USE, false}, {5000, OWN_IN_USE, false}},
-    /* The pause begins with the last commit that used the member. */
-    {{100, OWN_IN_USE, false}, {109, OWN_HEALTHY, false}, {110, OWN_HEALTHY, true}},
-    /* A sick member is never tested, and the pause begins when it has recovered. */
-    {{100, OWN_SICK, false},
-     {5000, OWN_SICK, false},
-     {5009, OWN_HEALTHY, false},
-     {5010, OWN_HEALTHY, true}},
-    /* A probe in progress delays the test, but does not restart the pause. */
-    {{100, OWN_IN_USE, false}, {110, OWN_PROBED, false}, {111, OWN_HEALTHY, true}},
-    /* A member that fails its tests is tested less and less often. */
-    {{100, OWN_HEALTHY, true},
-     {119, OWN_HEALTHY, false},
-     {120, OWN_HEALTHY, true},
-     {159, OWN_HEALTHY, false},
-     {160, OWN_HEALTHY, true}},
-    /* So is a member that passes its test, and fails a commit soon afterwards. */
-    {{100, OWN_HEALTHY, true},
-     {700, OWN_IN_USE, false},
-     {719, OWN_HEALTHY, false},
-     {720, OWN_HEALTHY, true}},
-    /* A member that has worked for long gets the short pause again. */
-    {{100, OWN_HEALTHY, true},
-     {120, OWN_HEALTHY, true},
-     {760, OWN_IN_USE, false},
-     {770, OWN_HEALTHY, true}},
-};
+/* Records a commit at this time, while the leader's own member is in this state. Returns whether
+ * the leader should test the member now. */
+static bool test_is_due_at(struct etcd_return *state, uint64_t seconds, enum own_member member)
+{
+    return etcd_return_is_due(state, member, seconds * 1000);
+}
 
-START_TEST(a_test_is_due_after_a_pause)
+START_TEST(a_member_in_use_needs_no_test)
 {
     struct etcd_return state = {0};
-    for (const struct commit *commit = cases[_i]; commit->seconds; commit++)
-        ck_assert_msg(etcd_return_is_due(&state, commit->member, commit->seconds * 1000ULL) ==
-                          commit->is_due,
-                      "case %d is wrong after %u seconds", _i, commit->seconds);
+
+    ck_assert(!test_is_due_at(&state, 100, OWN_IN_USE));
+    ck_assert(!test_is_due_at(&state, 5000, OWN_IN_USE));
 }
 END_TEST
 
-/* However many tests fail, the next one is due after 640 seconds. */
-START_TEST(the_pause_has_a_limit)
+START_TEST(the_pause_begins_with_the_last_commit_through_the_member)
 {
     struct etcd_return state = {0};
-    for (uint64_t i = 1; i < 100; i++)
-        ck_assert(etcd_return_is_due(&state, OWN_HEALTHY, i * 640000));
+
+    ck_assert(!test_is_due_at(&state, 100, OWN_IN_USE));
+    ck_assert(!test_is_due_at(&state, 109, OWN_HEALTHY));
+    ck_assert(test_is_due_at(&state, 110, OWN_HEALTHY));
+}
+END_TEST
+
+START_TEST(the_pause_of_a_sick_member_begins_when_it_has_recovered)
+{
+    struct etcd_return state = {0};
+
+    ck_assert(!test_is_due_at(&state, 100, OWN_SICK));
+    ck_assert(!test_is_due_at(&state, 5000, OWN_SICK));
+    ck_assert(!test_is_due_at(&state, 5009, OWN_HEALTHY));
+    ck_assert(test_is_due_at(&state, 5010, OWN_HEALTHY));
+}
+END_TEST
+
+START_TEST(a_probe_in_progress_delays_the_test_but_does_not_restart_the_pause)
+{
+    struct etcd_return state = {0};
+
+    ck_assert(!test_is_due_at(&state, 100, OWN_IN_USE));
+    ck_assert(!test_is_due_at(&state, 110, OWN_PROBED));
+    ck_assert(test_is_due_at(&state, 111, OWN_HEALTHY));
+}
+END_TEST
+
+START_TEST(each_failed_test_doubles_the_pause)
+{
+    struct etcd_return state = {0};
+
+    ck_assert(test_is_due_at(&state, 100, OWN_HEALTHY));
+    ck_assert(!test_is_due_at(&state, 119, OWN_HEALTHY));
+    ck_assert(test_is_due_at(&state, 120, OWN_HEALTHY));
+    ck_assert(!test_is_due_at(&state, 159, OWN_HEALTHY));
+    ck_assert(test_is_due_at(&state, 160, OWN_HEALTHY));
+}
+END_TEST
+
+START_TEST(the_pause_stays_doubled_if_the_member_fails_soon_after_its_test)
+{
+    struct etcd_return state = {0};
+
+    ck_assert(test_is_due_at(&state, 100, OWN_HEALTHY));
+    ck_assert(!test_is_due_at(&state, 700, OWN_IN_USE));
+    ck_assert(!test_is_due_at(&state, 719, OWN_HEALTHY));
+    ck_assert(test_is_due_at(&state, 720, OWN_HEALTHY));
+}
+END_TEST
+
+START_TEST(a_member_that_has_worked_for_long_gets_the_short_pause_again)
+{
+    struct etcd_return state = {0};
+
+    ck_assert(test_is_due_at(&state, 100, OWN_HEALTHY));
+    ck_assert(test_is_due_at(&state, 120, OWN_HEALTHY));
+    ck_assert(!test_is_due_at(&state, 760, OWN_IN_USE));
+    ck_assert(test_is_due_at(&state, 770, OWN_HEALTHY));
+}
+END_TEST
+
+START_TEST(the_pause_never_exceeds_640_seconds)
+{
+    struct etcd_return state = {0};
+
+    for (uint64_t test = 1; test < 100; test++)
+        ck_assert(test_is_due_at(&state, test * 640, OWN_HEALTHY));
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {the_pause_has_a_limit, NULL};
+    const TTest *const tests[] = {
+        a_member_in_use_needs_no_test,
+        the_pause_begins_with_the_last_commit_through_the_member,
+        the_pause_of_a_sick_member_begins_when_it_has_recovered,
+        a_probe_in_progress_delays_the_test_but_does_not_restart_the_pause,
+        each_failed_test_doubles_the_pause,
+        the_pause_stays_doubled_if_the_member_fails_soon_after_its_test,
+        a_member_that_has_worked_for_long_gets_the_short_pause_again,
+        the_pause_never_exceeds_640_seconds,
+        NULL};
     Suite *suite = suite_create("master_etcd_return");
-    TCase *rule = suite_case(suite, "rule", tests);
-    tcase_add_loop_test(rule, a_test_is_due_after_a_pause, 0, sizeof cases / sizeof *cases);
+    suite_case(suite, "rule", tests);
     return suite_run(suite);
 }

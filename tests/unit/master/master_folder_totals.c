@@ -1,4 +1,10 @@
-/* The totals of buckets and folders: what is counted where, pages, and the limits of the table. */
+/*
+ * Tests the totals of buckets and folders: what is counted where, pages, and the table's limits.
+ *
+ * Each test fills the empty table `totals`, and reads pages of it. A page has the total of a
+ * prefix, and a row for each folder directly in it. The page is `complete` if its total is known,
+ * and `listed` if every such folder has a row on some page.
+ */
 #include "master/repair/census/folder_totals.h"
 
 #include <stdio.h>
@@ -10,16 +16,18 @@
 #include "master/s3/names.h"
 #include "tests/unit/suite.h"
 
-enum { ROWS = 3, UNSIZED = -1 };
+enum { ROWS = 3, UNSIZED = -1, GENERATION = 1 };
+/* How many of a row's figures the caller may see. Those of current objects come first. */
+enum { SHOW_ALL = TOTAL_FIGURES, SHOW_CURRENT_OBJECTS = TOTAL_VERSIONS };
 
 static struct folder_totals *totals;
 static struct totals_row rows[ROWS];
 
 static void add_named(const char *key, int size, enum naming naming)
 {
-    folder_totals_add(
-        totals, key, strlen(key), &(struct record_view){.naming = naming},
-        size == UNSIZED ? NULL : &(struct meta){.stored_size = (uint64_t)size, .headers = ""});
+    const struct record_view record = {.naming = naming};
+    const struct meta meta = {.stored_size = (uint64_t)size, .headers = ""};
+    folder_totals_add(totals, key, strlen(key), &record, size == UNSIZED ? NULL : &meta);
 }
 
 static void add(const char *key, int size)
@@ -34,31 +42,43 @@ static struct key key_of(const char *text)
     return key;
 }
 
-/* Adds a noncurrent version of a key, a delete marker, or a sidecar, which holds later changes to
- * the tags and the lock of a version. */
-static void add_version(const char *text, enum version_kind kind, int size)
+static void add_noncurrent_version(const char *name, int size)
 {
-    struct key key = key_of(text);
-    ck_assert_int_eq(kind == VERSION_SIDECAR
-                         ? version_sidecar_key(&key, &key, 1)
-                         : version_key(&key, &key, (struct version_id){kind, 1}),
+    struct key key = key_of(name);
+    ck_assert_int_eq(version_key(&key, &key, (struct version_id){VERSION_OBJECT, GENERATION}),
                      ST_OK);
-    add_named(key.bytes, size, kind == VERSION_MARKER ? NAMING_MARKER : NAMING_LARDER);
+    add(key.bytes, size);
+}
+
+static void add_delete_marker(const char *name)
+{
+    struct key key = key_of(name);
+    ck_assert_int_eq(version_key(&key, &key, (struct version_id){VERSION_MARKER, GENERATION}),
+                     ST_OK);
+    add_named(key.bytes, 0, NAMING_MARKER);
+}
+
+/* A sidecar is an internal object that holds later changes to the tags and lock of a version. */
+static void add_sidecar(const char *name, int size)
+{
+    struct key key = key_of(name);
+    ck_assert_int_eq(version_sidecar_key(&key, &key, GENERATION), ST_OK);
+    add(key.bytes, size);
 }
 
 /* Adds an open multipart upload with one part of this size. */
 static void add_upload(const char *text, int size)
 {
-    struct key key = key_of(text), upload, part;
+    struct key key = key_of(text);
+    struct key upload;
     ck_assert(names_upload(&upload, &key, "0123456789abcdef0123456789abcdef"));
+    struct key part;
     names_part(&part, &upload, 1);
     add(part.bytes, size);
     add(upload.bytes, 0);
 }
 
-/* Reads up to ROWS folders into `rows`. The caller may see the first `shown` figures. TOTAL_FIGURES
- * means all, and TOTAL_VERSIONS means only those of current objects, which hides the folders that
- * have none. */
+/* Reads up to ROWS folders into the global `rows`, beginning at the folder `start`. */
 static struct totals_page read_page(const char *prefix, const char *start, size_t shown)
 {
     struct totals_page page = {
@@ -78,43 +98,76 @@ static void teardown(void)
     folder_totals_free(totals);
 }
 
-START_TEST(objects_versions_and_uploads_are_kept_apart)
+/* Fills the table with every kind of key in the bucket "abc", and one object outside any bucket. */
+static void count_mixed_store(void)
 {
     add("/abc/f/deep/x", 1);
     add("/abc/f/y", UNSIZED);
     add("/abc/z", 2);
     add(NAMES_BUCKETS "/abc", 0);   /* The marker that says that the bucket exists. */
     add(KEY_INTERNAL "c/abc", 999); /* The bucket's settings. No size of 999 may count. */
-    add_version("/abc/old/x", VERSION_OBJECT, 10);
-    add_version("/abc/z", VERSION_MARKER, 0);
-    add_version("/abc/z", VERSION_SIDECAR, 999);
+    add_noncurrent_version("/abc/old/x", 10);
+    add_delete_marker("/abc/z");
+    add_sidecar("/abc/z", 999);
     add_upload("/abc/new", 100);
     add("/loose", 1000);
     folder_totals_finish(totals);
+}
 
-    /* The root lists the bucket, and its total includes the object outside any bucket. */
-    const uint64_t expected[TOTAL_FIGURES] = {
-        [TOTAL_OBJECTS] = 3,      [TOTAL_BYTES] = 3,          [TOTAL_UNSIZED] = 1,
-        [TOTAL_VERSIONS] = 1,     [TOTAL_VERSION_BYTES] = 10, [TOTAL_PARTS] = 1,
-        [TOTAL_PART_BYTES] = 100, [TOTAL_UPLOADS] = 1};
-    struct totals_page page = read_page("/", "", TOTAL_FIGURES);
-    ck_assert(page.complete && page.listed);
-    ck_assert_uint_eq(page.total[TOTAL_BYTES], 1003);
+/* The figures of "abc" in that store. */
+static const uint64_t figures_of_abc[TOTAL_FIGURES] = {
+    [TOTAL_OBJECTS] = 3,      [TOTAL_BYTES] = 1 + 2,      [TOTAL_UNSIZED] = 1,
+    [TOTAL_VERSIONS] = 1,     [TOTAL_VERSION_BYTES] = 10, [TOTAL_PARTS] = 1,
+    [TOTAL_PART_BYTES] = 100, [TOTAL_UPLOADS] = 1};
+
+START_TEST(the_root_lists_the_bucket_and_also_counts_the_object_outside_it)
+{
+    count_mixed_store();
+
+    struct totals_page page = read_page("/", "", SHOW_ALL);
+
+    ck_assert(page.complete);
+    ck_assert(page.listed);
+    ck_assert_uint_eq(page.total[TOTAL_BYTES], figures_of_abc[TOTAL_BYTES] + 1000);
     ck_assert_uint_eq(page.count, 1);
-    ck_assert_mem_eq(rows[0].figures, expected, sizeof expected);
+    ck_assert_mem_eq(rows[0].figures, figures_of_abc, sizeof figures_of_abc);
+}
+END_TEST
 
-    /* A bucket lists its folders, including one that has only old versions. */
-    page = read_page("/abc/", "", TOTAL_FIGURES);
-    ck_assert_mem_eq(page.total, expected, sizeof expected);
+START_TEST(a_bucket_lists_its_folders_including_one_with_only_noncurrent_versions)
+{
+    count_mixed_store();
+
+    struct totals_page page = read_page("/abc/", "", SHOW_ALL);
+
+    ck_assert_mem_eq(page.total, figures_of_abc, sizeof figures_of_abc);
     ck_assert_uint_eq(page.count, 2);
     ck_assert_str_eq(rows[0].prefix, "/abc/f/");
     ck_assert_uint_eq(rows[0].figures[TOTAL_OBJECTS], 2);
     ck_assert_str_eq(rows[1].prefix, "/abc/old/");
-    ck_assert_uint_eq(read_page("/abc/", "", TOTAL_VERSIONS).count, 1);
+}
+END_TEST
 
-    /* A prefix of the bucket's name matches nothing. */
-    page = read_page("/ab/", "", TOTAL_FIGURES);
-    ck_assert(page.complete && !page.count && !page.total[TOTAL_OBJECTS]);
+START_TEST(a_folder_is_hidden_from_a_caller_who_may_see_nothing_in_it)
+{
+    count_mixed_store();
+
+    struct totals_page page = read_page("/abc/", "", SHOW_CURRENT_OBJECTS);
+
+    ck_assert_uint_eq(page.count, 1);
+    ck_assert_str_eq(rows[0].prefix, "/abc/f/");
+}
+END_TEST
+
+START_TEST(a_prefix_of_a_bucket_name_matches_nothing)
+{
+    count_mixed_store();
+
+    struct totals_page page = read_page("/ab/", "", SHOW_ALL);
+
+    ck_assert(page.complete);
+    ck_assert_uint_eq(page.count, 0);
+    ck_assert_uint_eq(page.total[TOTAL_OBJECTS], 0);
 }
 END_TEST
 
@@ -128,14 +181,15 @@ START_TEST(pages_are_in_key_order)
     folder_totals_finish(totals);
 
     /* The second page continues where the first has ended. */
-    struct totals_page page = read_page("/", "", TOTAL_FIGURES);
+    struct totals_page page = read_page("/", "", SHOW_ALL);
     ck_assert_str_eq(rows[0].prefix, "/b-c/");
     ck_assert_str_eq(page.next, "/empty/");
-    page = read_page("/", "/empty/", TOTAL_FIGURES);
-    ck_assert(page.count == 2 && !page.next[0]);
+    page = read_page("/", "/empty/", SHOW_ALL);
+    ck_assert_uint_eq(page.count, 2);
+    ck_assert_str_eq(page.next, "");
 
     /* A caller who sees only current objects gets no row for the empty bucket. */
-    page = read_page("/", "", TOTAL_VERSIONS);
+    page = read_page("/", "", SHOW_CURRENT_OBJECTS);
     ck_assert_str_eq(page.next, "/z/");
 }
 END_TEST
@@ -156,32 +210,41 @@ START_TEST(totals_stay_right_beyond_the_limits)
         (void)snprintf(key, sizeof key, "/c%05d/x", i);
         add(key, 1);
     }
-    add_version("/c00000/f/x", VERSION_OBJECT, 5);
+    add_noncurrent_version("/c00000/f/x", 5);
     folder_totals_finish(totals);
 
     /* The totals are right (`complete`), although not every folder has a row (`listed`). */
-    struct totals_page page = read_page("/", "", TOTAL_FIGURES);
-    ck_assert(page.complete && !page.listed);
+    struct totals_page page = read_page("/", "", SHOW_ALL);
+    ck_assert(page.complete);
+    ck_assert(!page.listed);
     ck_assert_uint_eq(page.total[TOTAL_OBJECTS], 2 * TOTALS_PER_BUCKET + 1 + INTERN_MAX);
-    page = read_page("/a/", "", TOTAL_FIGURES);
-    ck_assert(page.complete && !page.listed && !page.count);
+    page = read_page("/a/", "", SHOW_ALL);
+    ck_assert(page.complete);
+    ck_assert(!page.listed);
+    ck_assert_uint_eq(page.count, 0);
     ck_assert_uint_eq(page.total[TOTAL_OBJECTS], (uint64_t)2 * TOTALS_PER_BUCKET);
-    ck_assert(!read_page("/b/", "", TOTAL_FIGURES).listed);
+    ck_assert(!read_page("/b/", "", SHOW_ALL).listed);
 
     /* A bucket within the limits is still listed, and one beyond them is incomplete. */
-    page = read_page("/c00000/", "", TOTAL_FIGURES);
-    ck_assert(page.listed && page.count == 1 && page.total[TOTAL_VERSION_BYTES] == 5);
-    ck_assert(!read_page("/c65534/", "", TOTAL_FIGURES).complete);
+    page = read_page("/c00000/", "", SHOW_ALL);
+    ck_assert(page.listed);
+    ck_assert(page.count == 1);
+    ck_assert(page.total[TOTAL_VERSION_BYTES] == 5);
+    ck_assert(!read_page("/c65534/", "", SHOW_ALL).complete);
 }
 END_TEST
 
 int main(void)
 {
     Suite *suite = suite_create("master_folder_totals");
-    TCase *tcase = suite_case(suite, "totals",
-                              (const TTest *const[]){objects_versions_and_uploads_are_kept_apart,
-                                                     pages_are_in_key_order,
-                                                     totals_stay_right_beyond_the_limits, NULL});
+    TCase *tcase =
+        suite_case(suite, "totals",
+                   (const TTest *const[]){
+                       the_root_lists_the_bucket_and_also_counts_the_object_outside_it,
+                       a_bucket_lists_its_folders_including_one_with_only_noncurrent_versions,
+                       a_folder_is_hidden_from_a_caller_who_may_see_nothing_in_it,
+                       a_prefix_of_a_bucket_name_matches_nothing, pages_are_in_key_order,
+                       totals_stay_right_beyond_the_limits, NULL});
     tcase_add_checked_fixture(tcase, setup, teardown);
     return suite_run(suite);
 }

@@ -11,8 +11,8 @@
 #include "master/http/key_era.h"
 #include "tests/unit/rows.h"
 
-/* The holder and the proof. Earlier releases append only these, which gives the era 0. */
-#define TICKET "larder-ticket=for.ann&larder-ticket=1.abc"
+/* Earlier releases append only these, which gives the era 0. */
+#define HOLDER_AND_PROOF "larder-ticket=for.ann&larder-ticket=1.abc"
 
 START_TEST(only_the_era_before_the_holder_counts)
 {
@@ -20,10 +20,10 @@ START_TEST(only_the_era_before_the_holder_counts)
         const char *name, *query;
         uint64_t era;
     } rows[] = {
-        {"the usual case", "larder-ticket=era.7&" TICKET, 7},
-        {"a client's own era", "larder-ticket=era.9&larder-ticket=era.7&" TICKET, 7},
-        {"an earlier release", TICKET, 0},
-        {"an earlier release, with a query", "a&" TICKET, 0},
+        {"the usual case", "larder-ticket=era.7&" HOLDER_AND_PROOF, 7},
+        {"a client's own era", "larder-ticket=era.9&larder-ticket=era.7&" HOLDER_AND_PROOF, 7},
+        {"an earlier release", HOLDER_AND_PROOF, 0},
+        {"an earlier release, with a query", "a&" HOLDER_AND_PROOF, 0},
         {"no query", "", 0},
     };
 
@@ -35,7 +35,7 @@ END_TEST
 int main(void)
 {
     const TTest *const tests[] = {only_the_era_before_the_holder_counts, NULL};
-    Suite *suite = suite_create("key_era");
+    Suite *suite = suite_create("master_key_era");
     suite_case(suite, "key_era", tests);
     return suite_run(suite);
 }

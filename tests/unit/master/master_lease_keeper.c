@@ -18,24 +18,19 @@ enum { NOW_MS = 100000, LEASE = 7 };
 /* The lease begins with LEFT_MS. A renewal lasts 90% of the TTL of 3 seconds, counted from when the
  * keepalive was sent. */
 enum { LEFT_MS = 1000, RENEWED_MS = 2700 };
+/* A leader counts as stuck if it has not polled etcd for so long. */
+enum { STUCK_MS = 15000 };
 
-static const struct scene {
-    unsigned left_ms;     /* the expected end of the lease, counted from NOW_MS */
-    unsigned poll_age_ms; /* the time since the leader's last successful poll of etcd */
-    unsigned delay_ms;    /* how long etcd takes to respond */
-    bool is_calm, is_follower, is_revoked, is_replaced;
-} scenes[] = {
-    {RENEWED_MS, .delay_ms = 900},      /* The response arrives just in time. */
-    {RENEWED_MS, .poll_age_ms = 14000}, /* A leader counts as stuck only after 15 seconds. */
-    {LEFT_MS, .poll_age_ms = 16000},    /* The leader is stuck. */
-    {LEFT_MS, .delay_ms = LEFT_MS},     /* The lease ends before the response arrives. */
-    {LEFT_MS, .is_calm = true},         /* The network is not congested. */
-    {LEFT_MS, .is_follower = true},     /* This master is not the leader. */
-    {LEFT_MS, .is_revoked = true},      /* etcd no longer has the lease. */
-    {LEFT_MS, .is_replaced = true},     /* The master gets another lease during the request. */
-};
+/* What the fakes report. By default, a working leader is on a congested network. */
+static struct scene {
+    unsigned poll_age_ms; /* The time since the leader's last successful poll of etcd. */
+    unsigned delay_ms;    /* How long etcd takes to respond. */
+    bool is_calm;         /* The network is not congested. */
+    bool is_follower;
+    bool is_revoked;  /* etcd no longer has the lease. */
+    bool is_replaced; /* The master gets another lease during the request. */
+} scene;
 
-static const struct scene *scene;
 static struct cluster own;
 static uint64_t now_ms;
 static char *urls[] = {(char[]){"silent"}, (char[]){"working"}};
@@ -75,12 +70,12 @@ int64_t election_lease(struct cluster *cluster)
 
 bool cluster_may_write(struct cluster *cluster UNUSED)
 {
-    return !scene->is_follower;
+    return !scene.is_follower;
 }
 
 bool cluster_is_congested(const struct cluster *cluster UNUSED)
 {
-    return !scene->is_calm;
+    return !scene.is_calm;
 }
 
 struct etcd {
@@ -91,7 +86,7 @@ struct etcd *etcd_new(char *const *endpoints, size_t count UNUSED,
                       const struct http_tls_files *tls UNUSED,
                       const _Atomic uint64_t *unanswered_ms UNUSED)
 {
-    static struct etcd members[] = {{false}, {true}};
+    static struct etcd members[] = {{.responds = false}, {.responds = true}};
     return &members[endpoints - urls];
 }
 
@@ -108,32 +103,105 @@ struct json *etcd_call(struct etcd *etcd, const char *path, const char *request,
     if (!etcd->responds || strcmp(path, "lease/keepalive") != 0)
         return NULL;
     ck_assert_str_eq(request, "{\"ID\":\"7\"}");
-    now_ms += scene->delay_ms;
-    own.lease += scene->is_replaced;
-    const char *text = scene->is_revoked ? "{\"result\":{}}" : "{\"result\":{\"TTL\":\"3\"}}";
+    now_ms += scene.delay_ms;
+    if (scene.is_replaced)
+        own.lease = LEASE + 1;
+    const char *text = scene.is_revoked ? "{\"result\":{}}" : "{\"result\":{\"TTL\":\"3\"}}";
     return json_parse(text, strlen(text), NULL);
 }
 
-START_TEST(only_a_valid_lease_of_a_working_leader_is_extended)
+/* Runs one round of each keeper, and returns when the lease then ends, counted from NOW_MS. */
+static uint64_t run_keepers(struct scene chosen)
 {
     static const struct config config = {.cluster = {.items = urls, .count = 2}};
-    scene = &scenes[_i];
+    scene = chosen;
     now_ms = NOW_MS;
     own.config = &config;
     own.lease = LEASE;
     own.lease_until_ms = NOW_MS + LEFT_MS;
-    own.polled_ms = NOW_MS - scene->poll_age_ms;
+    own.polled_ms = NOW_MS - scene.poll_age_ms;
+
     ck_assert_int_eq(lease_keepers_start(&own), ST_OK);
     lease_keepers_stop(&own);
-    ck_assert_uint_eq(own.lease_until_ms, NOW_MS + scene->left_ms);
+    return own.lease_until_ms - NOW_MS;
+}
+
+START_TEST(a_response_just_before_the_end_extends_the_lease)
+{
+    uint64_t left_ms = run_keepers((struct scene){.delay_ms = LEFT_MS - 100});
+
+    ck_assert_uint_eq(left_ms, RENEWED_MS);
+}
+END_TEST
+
+START_TEST(a_leader_that_is_not_yet_stuck_extends_its_lease)
+{
+    uint64_t left_ms = run_keepers((struct scene){.poll_age_ms = STUCK_MS - 1000});
+
+    ck_assert_uint_eq(left_ms, RENEWED_MS);
+}
+END_TEST
+
+START_TEST(a_stuck_leader_does_not_extend_its_lease)
+{
+    uint64_t left_ms = run_keepers((struct scene){.poll_age_ms = STUCK_MS + 1000});
+
+    ck_assert_uint_eq(left_ms, LEFT_MS);
+}
+END_TEST
+
+START_TEST(a_response_after_the_end_does_not_extend_the_lease)
+{
+    uint64_t left_ms = run_keepers((struct scene){.delay_ms = LEFT_MS});
+
+    ck_assert_uint_eq(left_ms, LEFT_MS);
+}
+END_TEST
+
+START_TEST(the_lease_is_not_extended_without_congestion)
+{
+    uint64_t left_ms = run_keepers((struct scene){.is_calm = true});
+
+    ck_assert_uint_eq(left_ms, LEFT_MS);
+}
+END_TEST
+
+START_TEST(a_follower_does_not_extend_its_lease)
+{
+    uint64_t left_ms = run_keepers((struct scene){.is_follower = true});
+
+    ck_assert_uint_eq(left_ms, LEFT_MS);
+}
+END_TEST
+
+START_TEST(a_revoked_lease_is_not_extended)
+{
+    uint64_t left_ms = run_keepers((struct scene){.is_revoked = true});
+
+    ck_assert_uint_eq(left_ms, LEFT_MS);
+}
+END_TEST
+
+START_TEST(a_response_for_the_old_lease_does_not_extend_a_new_lease)
+{
+    uint64_t left_ms = run_keepers((struct scene){.is_replaced = true});
+
+    ck_assert_uint_eq(left_ms, LEFT_MS);
 }
 END_TEST
 
 int main(void)
 {
+    const TTest *const tests[] = {a_response_just_before_the_end_extends_the_lease,
+                                  a_leader_that_is_not_yet_stuck_extends_its_lease,
+                                  a_stuck_leader_does_not_extend_its_lease,
+                                  a_response_after_the_end_does_not_extend_the_lease,
+                                  the_lease_is_not_extended_without_congestion,
+                                  a_follower_does_not_extend_its_lease,
+                                  a_revoked_lease_is_not_extended,
+                                  a_response_for_the_old_lease_does_not_extend_a_new_lease,
+                                  NULL};
     Suite *suite = suite_create("master_lease_keeper");
-    TCase *tcase = suite_case(suite, "rounds", (const TTest *const[]){NULL});
-    tcase_add_loop_test(tcase, only_a_valid_lease_of_a_working_leader_is_extended, 0,
-                        sizeof scenes / sizeof *scenes);
+    suite_case(suite, "rounds", tests);
     return suite_run(suite);
 }

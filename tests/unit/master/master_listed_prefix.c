@@ -49,8 +49,13 @@ START_TEST(the_parameter_narrows_the_path)
     FOR_EACH (row, rows) {
         char text[8];
         const struct http_head head = head_of(HTTP_GET, row->name);
+
         long len = input_listed_prefix(&head, text, sizeof text);
-        ck_row(row->prefix ? text_equals(text, (size_t)len, row->prefix) : len == -1);
+
+        if (row->prefix)
+            ck_row(text_equals(text, (size_t)len, row->prefix));
+        else
+            ck_row(len == -1);
     }
 }
 END_TEST
@@ -62,13 +67,13 @@ START_TEST(only_a_listing_has_a_prefix)
         enum http_method method;
         bool lists;
     } rows[] = {
-        {"/?list", HTTP_GET, true},
-        {"/?unlinked", HTTP_HEAD, true},
-        {"/?watch", HTTP_GET, true},
-        {"/b?prefix=a", HTTP_GET, false},
-        {"/b?record", HTTP_GET, false},
-        {"/b?from=a&unlinked", HTTP_PUT, false},
-        {"/admin/accounts?list", HTTP_GET, false},
+        {"/?list", HTTP_GET, .lists = true},
+        {"/?unlinked", HTTP_HEAD, .lists = true},
+        {"/?watch", HTTP_GET, .lists = true},
+        {"/b?prefix=a", HTTP_GET, .lists = false},
+        {"/b?record", HTTP_GET, .lists = false},
+        {"/b?from=a&unlinked", HTTP_PUT, .lists = false},
+        {"/admin/accounts?list", HTTP_GET, .lists = false},
     };
 
     FOR_EACH (row, rows) {
@@ -82,7 +87,7 @@ int main(void)
 {
     const TTest *const tests[] = {the_parameter_narrows_the_path, only_a_listing_has_a_prefix,
                                   NULL};
-    Suite *suite = suite_create("master/listed_prefix");
+    Suite *suite = suite_create("master_listed_prefix");
     (void)suite_case(suite, "listed_prefix", tests);
     return suite_run(suite);
 }

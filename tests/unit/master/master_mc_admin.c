@@ -11,38 +11,83 @@
 enum { NONCE_AT = MC_SALT_SIZE + 1, HEADER = NONCE_AT + 8, TAG = 16 };
 
 /* Returns a seeded random number below the limit. */
-static size_t below(size_t limit)
+static size_t random_below(size_t limit)
 {
     static unsigned seed = 1;
     return (size_t)rand_r(&seed) % limit;
 }
 
-START_TEST(only_an_intact_message_is_decrypted)
+enum { ROUNDS = 300 };
+
+/* A random text whose length is within a byte of 0, 1 or 2 fragments, and its encrypted form. */
+struct sample {
+    struct mc_key key;
+    struct buf text;
+    struct buf message;
+};
+
+/* Each round has another key, and the rounds use the cipher suites in turn. */
+static struct sample encrypt_random_text(unsigned round)
 {
-    for (unsigned round = 0; round < 300; round++) {
-        const struct mc_key key = {.suite = round % MC_SUITES, .bytes = {(unsigned char)round}};
-        struct buf text = BUF_INIT, message = BUF_INIT, out = BUF_INIT;
+    struct sample sample = {.key = {.suite = round % MC_SUITES, .bytes = {(unsigned char)round}},
+                            .text = BUF_INIT,
+                            .message = BUF_INIT};
+    long fragments = (long)random_below(3);
+    long deviation = (long)random_below(3) - 1;
+    for (long i = 0; i < fragments * MC_FRAGMENT + deviation; i++)
+        buf_addc(&sample.text, (char)random_below(256));
+    ck_assert(mc_encrypt(&sample.key, &sample.text, &sample.message));
+    return sample;
+}
 
-        /* The text's length is within a byte of 0, 1 or 2 fragments. */
-        for (size_t len = below(3) * MC_FRAGMENT + below(3); text.len + 1 < len;)
-            buf_addc(&text, (char)below(256));
-        ck_assert(mc_encrypt(&key, &text, &message));
-        ck_assert(mc_decrypt(&key, &message, &out) && buf_equal(&text, &out));
+static void free_sample(struct sample *sample)
+{
+    buf_free(&sample->text);
+    buf_free(&sample->message);
+}
 
-        /* A message is refused if it is cut off at the start of a fragment, or a few bytes
-         * later. */
-        struct buf part = message;
-        for (size_t end = HEADER; end < message.len; end += MC_FRAGMENT + TAG) {
-            part.len = end + below(2) * below(TAG);
-            ck_assert(!mc_decrypt(&key, &part, &out));
+START_TEST(an_intact_message_is_decrypted)
+{
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        struct sample sample = encrypt_random_text(round);
+        SCOPED_BUF decrypted = BUF_INIT;
+
+        ck_assert(mc_decrypt(&sample.key, &sample.message, &decrypted));
+
+        ck_assert(buf_equal(&sample.text, &decrypted));
+        free_sample(&sample);
+    }
+}
+END_TEST
+
+START_TEST(a_message_that_is_cut_off_near_the_start_of_a_fragment_is_refused)
+{
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        struct sample sample = encrypt_random_text(round);
+        SCOPED_BUF decrypted = BUF_INIT;
+
+        for (size_t start = HEADER; start < sample.message.len; start += MC_FRAGMENT + TAG) {
+            struct buf truncated = sample.message;
+            truncated.len = start;
+            ck_assert(!mc_decrypt(&sample.key, &truncated, &decrypted));
+            truncated.len = start + random_below(TAG);
+            ck_assert(!mc_decrypt(&sample.key, &truncated, &decrypted));
         }
+        free_sample(&sample);
+    }
+}
+END_TEST
 
-        /* It is also refused if a bit in the nonce or after it is flipped. */
-        message.data[NONCE_AT + below(message.len - NONCE_AT)] ^= 1;
-        ck_assert(!mc_decrypt(&key, &message, &out));
-        buf_free(&text);
-        buf_free(&message);
-        buf_free(&out);
+START_TEST(a_message_with_a_flipped_bit_in_or_after_the_nonce_is_refused)
+{
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        struct sample sample = encrypt_random_text(round);
+        size_t position = NONCE_AT + random_below(sample.message.len - NONCE_AT);
+        sample.message.data[position] ^= 1;
+
+        SCOPED_BUF decrypted = BUF_INIT;
+        ck_assert(!mc_decrypt(&sample.key, &sample.message, &decrypted));
+        free_sample(&sample);
     }
 }
 END_TEST
@@ -58,13 +103,16 @@ START_TEST(a_corrupt_body_never_loses_its_restrictions)
                         "\"status\":\"off\",\"name\":null}");
 
         /* The first round parses the intact body, and the others change one byte. */
-        if (round)
-            text.data[below(text.len)] = (char)below(128);
+        if (round > 0)
+            text.data[random_below(text.len)] = (char)random_below(128);
         if (mc_body_parse(&body, MC_BODY_NEW_SERVICE, &text, &why)) {
-            ck_assert(body.document.len && body.expires_ms && body.expires_ms != EXPIRES_NEVER);
+            ck_assert_uint_gt(body.document.len, 0);
+            ck_assert(body.expires_ms != 0);
+            ck_assert(body.expires_ms != EXPIRES_NEVER);
             ck_assert_str_eq(body.status, STATUS_DISABLED);
         } else {
-            ck_assert(round && why.len);
+            ck_assert_msg(round > 0, "the intact body was refused");
+            ck_assert_uint_gt(why.len, 0);
         }
 
         mc_body_free(&body);
@@ -76,9 +124,12 @@ END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("mc admin");
-    suite_case(suite, "bodies",
-               (const TTest *const[]){only_an_intact_message_is_decrypted,
-                                      a_corrupt_body_never_loses_its_restrictions, NULL});
+    Suite *suite = suite_create("master_mc_admin");
+    suite_case(
+        suite, "bodies",
+        (const TTest *const[]){an_intact_message_is_decrypted,
+                               a_message_that_is_cut_off_near_the_start_of_a_fragment_is_refused,
+                               a_message_with_a_flipped_bit_in_or_after_the_nonce_is_refused,
+                               a_corrupt_body_never_loses_its_restrictions, NULL});
     return suite_run(suite);
 }

@@ -9,9 +9,10 @@
 
 #include "common/format/objects/key.h"
 #include "master/repair/md5_retries.h"
+#include "tests/unit/rows.h"
 #include "tests/unit/suite.h"
 
-enum { KEYS = 300, START_MS = 100000 };
+enum { KEYS = 300, NO_KEY = KEYS, START_MS = 100000 };
 
 static struct key key_numbered(unsigned number)
 {
@@ -24,6 +25,7 @@ START_TEST(a_failure_delays_only_its_key)
 {
     struct md5_retries retries = {0};
 
+    /* The keys fail one after another, a millisecond apart. */
     for (unsigned i = 0; i < KEYS; i++) {
         const struct key key = key_numbered(i);
         ck_assert(md5_retries_may_start(&retries, &key, START_MS + i));
@@ -40,32 +42,41 @@ START_TEST(a_failure_delays_only_its_key)
     /* Only the remaining keys wait, and only for the retry interval. */
     for (unsigned i = 0; i < KEYS; i++) {
         const struct key key = key_numbered(i);
-        ck_assert_uint_eq(md5_retries_failed_ms(&retries, &key), i % 2 ? START_MS + i : 0);
-        ck_assert(md5_retries_may_start(&retries, &key, START_MS + i + MD5_RETRY_MS - 1) ==
-                  (i % 2 == 0));
-        ck_assert(md5_retries_may_start(&retries, &key, START_MS + i + MD5_RETRY_MS));
+        const uint64_t failed_ms = START_MS + i;
+        const uint64_t retry_ms = failed_ms + MD5_RETRY_MS;
+        bool is_forgotten = i % 2 == 0;
+        if (is_forgotten) {
+            ck_assert_uint_eq(md5_retries_failed_ms(&retries, &key), 0);
+            ck_assert(md5_retries_may_start(&retries, &key, retry_ms - 1));
+        } else {
+            ck_assert_uint_eq(md5_retries_failed_ms(&retries, &key), failed_ms);
+            ck_assert(!md5_retries_may_start(&retries, &key, retry_ms - 1));
+        }
+        ck_assert(md5_retries_may_start(&retries, &key, retry_ms));
     }
 
     md5_retries_free(&retries);
 }
 END_TEST
 
-/* Offers the keys in order, as the janitor does, and returns the first that may start, or KEYS. */
+/* Offers the keys in order, as the janitor does, and returns the first that may start, or NO_KEY.
+ */
 static unsigned offer_all(struct md5_retries *retries, uint64_t now)
 {
-    unsigned first = KEYS;
+    unsigned first = NO_KEY;
     for (unsigned i = 0; i < KEYS; i++) {
         const struct key key = key_numbered(i);
-        if (md5_retries_may_start(retries, &key, now) && first == KEYS)
+        if (md5_retries_may_start(retries, &key, now) && first == NO_KEY)
             first = i;
     }
     return first;
 }
 
-/* One job runs at a time, and every job fails, either quickly or slowly. */
+static const unsigned job_ms[] = {10, 1000, 30000};
+
+/* One job runs at a time, and every job fails, after one of the times above. */
 START_TEST(every_key_is_retried)
 {
-    static const unsigned job_ms[] = {10, 1000, 30000};
     struct md5_retries retries = {0};
     unsigned tries[KEYS] = {0};
     uint64_t now = START_MS;
@@ -75,15 +86,17 @@ START_TEST(every_key_is_retried)
         md5_retries_add(&retries, &key, now);
     }
 
+    /* Run until the last key has had two tries. The limit on steps only prevents a hang. */
     for (unsigned step = 0; step < 5 * KEYS && tries[KEYS - 1] < 2; step++) {
         unsigned chosen = offer_all(&retries, now);
-        /* If no key may start, the janitor comes back half a second later. */
-        now += chosen < KEYS ? job_ms[_i] : 500;
-        if (chosen < KEYS) {
-            const struct key key = key_numbered(chosen);
-            md5_retries_add(&retries, &key, now);
-            tries[chosen]++;
+        if (chosen == NO_KEY) {
+            now += 500; /* The janitor comes back half a second later. */
+            continue;
         }
+        now += job_ms[_i];
+        const struct key key = key_numbered(chosen);
+        md5_retries_add(&retries, &key, now);
+        tries[chosen]++;
     }
 
     /* No key gets a third try before every key has had its second. */
@@ -97,6 +110,7 @@ int main(void)
 {
     const TTest *const tests[] = {a_failure_delays_only_its_key, NULL};
     Suite *suite = suite_create("master_md5_retries");
-    tcase_add_loop_test(suite_case(suite, "retries", tests), every_key_is_retried, 0, 3);
+    tcase_add_loop_test(suite_case(suite, "retries", tests), every_key_is_retried, 0,
+                        ROW_COUNT(job_ms));
     return suite_run(suite);
 }

@@ -29,30 +29,31 @@ static const char *configure(struct bucket_settings *settings, const char *conte
 START_TEST(invalid_documents_are_refused)
 {
     static const struct row {
-        const char *content, *code;
+        const char *name, *content, *code;
     } rows[] = {
-        {"", "MalformedXML"},
-        {"<ObjectLockEnabled>Disabled</ObjectLockEnabled>", "MalformedXML"},
-        {ENABLED "<Rules/>", "MalformedXML"},
-        {ENABLED "<Rule/>", "MalformedXML"},
-        {ENABLED "<Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>1</Days></DefaultRetention>"
+        {"an empty document", "", "MalformedXML"},
+        {"a disabled lock", "<ObjectLockEnabled>Disabled</ObjectLockEnabled>", "MalformedXML"},
+        {"an unknown element", ENABLED "<Rules/>", "MalformedXML"},
+        {"an empty rule", ENABLED "<Rule/>", "MalformedXML"},
+        {"an unknown element in the rule",
+         ENABLED "<Rule><DefaultRetention><Mode>GOVERNANCE</Mode><Days>1</Days></DefaultRetention>"
                  "<Filter/></Rule>",
          "MalformedXML"},
-        {RULE("GOVERNANCE", ""), "MalformedXML"},
-        {RULE("GOVERNANCE", "<Days>1</Days><Years>1</Years>"), "MalformedXML"},
-        {RULE("governance", "<Days>1</Days>"), "MalformedXML"},
-        {RULE("GOVERN", "<Days>1</Days>"), "MalformedXML"},
-        {RULE("GOVERNANCE", "<Days>1.5</Days>"), "MalformedXML"},
-        {RULE("GOVERNANCE", "<Days>0</Days>"), "InvalidRetentionPeriod"},
-        {RULE("GOVERNANCE", "<Days>36501</Days>"), "InvalidRetentionPeriod"},
-        {RULE("GOVERNANCE", "<Years>-1</Years>"), "InvalidRetentionPeriod"},
-        {RULE("GOVERNANCE", "<Years>101</Years>"), "InvalidRetentionPeriod"},
+        {"no period", RULE("GOVERNANCE", ""), "MalformedXML"},
+        {"days and years", RULE("GOVERNANCE", "<Days>1</Days><Years>1</Years>"), "MalformedXML"},
+        {"a mode in lower case", RULE("governance", "<Days>1</Days>"), "MalformedXML"},
+        {"a truncated mode", RULE("GOVERN", "<Days>1</Days>"), "MalformedXML"},
+        {"a fraction of a day", RULE("GOVERNANCE", "<Days>1.5</Days>"), "MalformedXML"},
+        {"zero days", RULE("GOVERNANCE", "<Days>0</Days>"), "InvalidRetentionPeriod"},
+        {"too many days", RULE("GOVERNANCE", "<Days>36501</Days>"), "InvalidRetentionPeriod"},
+        {"negative years", RULE("GOVERNANCE", "<Years>-1</Years>"), "InvalidRetentionPeriod"},
+        {"too many years", RULE("GOVERNANCE", "<Years>101</Years>"), "InvalidRetentionPeriod"},
     };
 
     FOR_EACH (row, rows) {
         struct bucket_settings settings = {0};
         const char *code = configure(&settings, row->content);
-        ck_assert_msg(!strcmp(code, row->code), "%s: '%s'", row->content, code);
+        ck_assert_msg(!strcmp(code, row->code), "%s: '%s'", row->name, code);
         free(settings.parsed[SETTING_OBJECT_LOCK]);
     }
 }
@@ -76,15 +77,17 @@ START_TEST(a_default_retention_lasts_its_period)
 
     FOR_EACH (row, rows) {
         struct bucket_settings settings = {0};
-        struct object_lock lock;
-        char until[ISO_TIME_TEXT];
         SCOPED_BUF lines = BUF_INIT;
         buf_adds(&lines, PROPERTY_LEGAL_HOLD ": ON\n");
 
         /* The default is added, and the legal hold stays. */
         ck_assert_str_eq(configure(&settings, row->content), "");
         ck_assert_int_eq(object_lock_add_default(&settings, &lines, NOW_MS), ST_OK);
-        ck_assert(object_lock_read(&lock, lines.data) && lock.hold == LEGAL_HOLD_ON);
+
+        struct object_lock lock;
+        ck_assert(object_lock_read(&lock, lines.data));
+        ck_assert_int_eq(lock.hold, LEGAL_HOLD_ON);
+        char until[ISO_TIME_TEXT];
         ck_assert_str_eq(iso_time_text(lock.retention.until_ms, until), row->until);
         ck_assert_msg(lock.retention.mode == row->mode, "%s", row->content);
         free(settings.parsed[SETTING_OBJECT_LOCK]);
@@ -92,36 +95,55 @@ START_TEST(a_default_retention_lasts_its_period)
 }
 END_TEST
 
-/* `lines` are the new version's stored headers, which must stay unchanged. A time of 0 means that
- * the clock is not set. `full` leaves no space for another header. */
-START_TEST(some_versions_get_no_default_retention)
+START_TEST(a_version_keeps_its_headers_if_no_default_applies_or_can_be_added)
 {
-    const char *day = RULE("COMPLIANCE", "<Days>1</Days>"),
-               *own = PROPERTY_RETENTION ": GOVERNANCE 5\n";
-    SCOPED_BUF full = BUF_INIT;
-    buf_addf(&full, "X-Amz-Meta-A: %0*d\n", STORED_HEADERS_MAX - 20, 0);
+    const char *one_day = RULE("COMPLIANCE", "<Days>1</Days>");
+    const char *own_retention = PROPERTY_RETENTION ": GOVERNANCE 5\n";
+    SCOPED_BUF nearly_full = BUF_INIT;
+    buf_addf(&nearly_full, "X-Amz-Meta-A: %0*d\n", STORED_HEADERS_MAX - 20, 0);
     const struct row {
-        const char *name, *content, *lines;
-        uint64_t now_ms;
-        enum status st;
+        const char *name;
+        const char *lock;    /* The bucket's configuration, if it has one. */
+        const char *headers; /* The stored headers of the new version. */
+        uint64_t now_ms;     /* 0 means that the clock is not set. */
+        enum status result;
     } rows[] = {
-        {"no object lock", NULL, "", NOW_MS, ST_OK},
-        {"no default", ENABLED, "", NOW_MS, ST_OK},
-        {"no default and no clock", ENABLED, "", 0, ST_OK},
-        {"its own retention", day, own, NOW_MS, ST_OK},
-        {"its own retention and no clock", day, own, 0, ST_OK},
-        {"no clock", day, "", 0, ST_CLOCK_UNSET},
-        {"no space", day, full.data, NOW_MS, ST_METADATA_TOO_LARGE},
+        {.name = "no object lock", .lock = NULL, .headers = "", .now_ms = NOW_MS, .result = ST_OK},
+        {.name = "no default", .lock = ENABLED, .headers = "", .now_ms = NOW_MS, .result = ST_OK},
+        {.name = "no default and no clock",
+         .lock = ENABLED,
+         .headers = "",
+         .now_ms = 0,
+         .result = ST_OK},
+        {.name = "its own retention",
+         .lock = one_day,
+         .headers = own_retention,
+         .now_ms = NOW_MS,
+         .result = ST_OK},
+        {.name = "its own retention and no clock",
+         .lock = one_day,
+         .headers = own_retention,
+         .now_ms = 0,
+         .result = ST_OK},
+        {.name = "no clock", .lock = one_day, .headers = "", .now_ms = 0, .result = ST_CLOCK_UNSET},
+        {.name = "no space",
+         .lock = one_day,
+         .headers = nearly_full.data,
+         .now_ms = NOW_MS,
+         .result = ST_METADATA_TOO_LARGE},
     };
 
     FOR_EACH (row, rows) {
         struct bucket_settings settings = {0};
-        SCOPED_BUF lines = BUF_INIT;
-        buf_adds(&lines, row->lines);
-        ck_assert(!row->content || !*configure(&settings, row->content));
-        ck_assert_msg(object_lock_add_default(&settings, &lines, row->now_ms) == row->st &&
-                          !strcmp(buf_text(&lines), row->lines),
-                      "%s", row->name);
+        if (row->lock)
+            ck_assert_str_eq(configure(&settings, row->lock), "");
+        SCOPED_BUF headers = BUF_INIT;
+        buf_adds(&headers, row->headers);
+
+        enum status result = object_lock_add_default(&settings, &headers, row->now_ms);
+
+        ck_row(result == row->result);
+        ck_row(strcmp(buf_text(&headers), row->headers) == 0);
         free(settings.parsed[SETTING_OBJECT_LOCK]);
     }
 }
@@ -130,49 +152,55 @@ END_TEST
 START_TEST(object_lock_and_versioning_are_permanent)
 {
     char lock; /* The checks only test whether the setting exists, so any address serves. */
-    const struct bucket_settings plain = {0}, enabled = {.versioning = VERSIONING_ENABLED},
-                                 suspended = {.versioning = VERSIONING_SUSPENDED};
-    struct bucket_settings locked = enabled, locked_plain = plain, locked_suspended = suspended;
-    locked.parsed[SETTING_OBJECT_LOCK] = &lock;
-    locked_plain.parsed[SETTING_OBJECT_LOCK] = &lock;
-    locked_suspended.parsed[SETTING_OBJECT_LOCK] = &lock;
+    const struct bucket_settings plain = {0};
+    const struct bucket_settings enabled = {.versioning = VERSIONING_ENABLED};
+    const struct bucket_settings suspended = {.versioning = VERSIONING_SUSPENDED};
+    const struct bucket_settings locked = {.versioning = VERSIONING_ENABLED,
+                                           .parsed[SETTING_OBJECT_LOCK] = &lock};
+    const struct bucket_settings locked_plain = {.parsed[SETTING_OBJECT_LOCK] = &lock};
+    const struct bucket_settings locked_suspended = {.versioning = VERSIONING_SUSPENDED,
+                                                     .parsed[SETTING_OBJECT_LOCK] = &lock};
 
     const struct row {
         const char *name;
         const struct bucket_settings *before, *after;
         bool allowed;
     } rows[] = {
-        {"change another setting", &plain, &plain, true},
-        {"enable versioning", &plain, &enabled, true},
-        {"suspend versioning", &enabled, &suspended, true},
-        {"resume versioning", &suspended, &enabled, true},
-        {"turn versioning off", &enabled, &plain, false},
-        {"turn suspended versioning off", &suspended, &plain, false},
-        {"create with a lock", &plain, &locked, true},
-        {"lock later", &enabled, &locked, true},
-        {"change the default", &locked, &locked, true},
-        {"lock without versioning", &plain, &locked_plain, false},
-        {"lock while suspended", &suspended, &locked_suspended, false},
-        {"suspend with a lock", &locked, &locked_suspended, false},
-        {"remove the lock", &locked, &enabled, false},
+        {"change another setting", .before = &plain, .after = &plain, .allowed = true},
+        {"enable versioning", .before = &plain, .after = &enabled, .allowed = true},
+        {"suspend versioning", .before = &enabled, .after = &suspended, .allowed = true},
+        {"resume versioning", .before = &suspended, .after = &enabled, .allowed = true},
+        {"turn versioning off", .before = &enabled, .after = &plain, .allowed = false},
+        {"turn suspended versioning off", .before = &suspended, .after = &plain, .allowed = false},
+        {"create with a lock", .before = &plain, .after = &locked, .allowed = true},
+        {"lock later", .before = &enabled, .after = &locked, .allowed = true},
+        {"change the default", .before = &locked, .after = &locked, .allowed = true},
+        {"lock without versioning", .before = &plain, .after = &locked_plain, .allowed = false},
+        {"lock while suspended", .before = &suspended, .after = &locked_suspended,
+         .allowed = false},
+        {"suspend with a lock", .before = &locked, .after = &locked_suspended, .allowed = false},
+        {"remove the lock", .before = &locked, .after = &enabled, .allowed = false},
     };
 
     FOR_EACH (row, rows) {
         struct setting_error error;
         bool allowed = setting_kind(SETTING_VERSIONING)->check(row->before, row->after, &error) &&
                        setting_kind(SETTING_OBJECT_LOCK)->check(row->before, row->after, &error);
-        ck_assert_msg(allowed == row->allowed, "%s", row->name);
-        ck_assert_msg(allowed || !strcmp(error.code, "InvalidBucketState"), "%s", row->name);
+
+        ck_row(allowed == row->allowed);
+        if (!allowed)
+            ck_row(strcmp(error.code, "InvalidBucketState") == 0);
     }
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        invalid_documents_are_refused, a_default_retention_lasts_its_period,
-        some_versions_get_no_default_retention, object_lock_and_versioning_are_permanent, NULL};
-    Suite *suite = suite_create("object_lock");
+    const TTest *const tests[] = {invalid_documents_are_refused,
+                                  a_default_retention_lasts_its_period,
+                                  a_version_keeps_its_headers_if_no_default_applies_or_can_be_added,
+                                  object_lock_and_versioning_are_permanent, NULL};
+    Suite *suite = suite_create("master_object_lock");
     suite_case(suite, "object_lock", tests);
     return suite_run(suite);
 }

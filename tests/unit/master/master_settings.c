@@ -11,9 +11,10 @@
 #include "common/base/buf.h"
 #include "master/buckets/value.h"
 #include "master/buckets/versioning.h"
+#include "tests/unit/rows.h"
 #include "tests/unit/suite.h"
 
-static struct setting_error error;
+static struct setting_error error; /* The error of the last decode(). */
 
 /* Decodes the settings, and checks that `error` is set exactly if they are unknown. */
 static struct bucket_settings *decode(const char *json, size_t len)
@@ -28,25 +29,38 @@ static struct bucket_settings *decode(const char *json, size_t len)
 START_TEST(only_enabled_and_suspended_are_versioning_states)
 {
     static const struct {
-        const char *content, *code;
+        const char *name, *content;
+        const char *code; /* The expected error, or "". */
         enum versioning state;
     } cases[] = {
-        {"<Status>Enabled</Status>", "", VERSIONING_ENABLED},
-        {"<MfaDelete>Disabled</MfaDelete><Status>Suspended</Status>", "", VERSIONING_SUSPENDED},
-        {"<Status>Enabled</Status><MfaDelete>Enabled</MfaDelete>", "NotImplemented", 0},
-        {"<Status>Disabled</Status>", "MalformedXML", 0},
-        {"<Status>Enabled</Status><Status>Enabled</Status>", "MalformedXML", 0},
-        {"", "IllegalVersioningConfigurationException", 0},
+        {.name = "enabled",
+         .content = "<Status>Enabled</Status>",
+         .code = "",
+         .state = VERSIONING_ENABLED},
+        {.name = "suspended",
+         .content = "<MfaDelete>Disabled</MfaDelete><Status>Suspended</Status>",
+         .code = "",
+         .state = VERSIONING_SUSPENDED},
+        {.name = "MFA delete",
+         .content = "<Status>Enabled</Status><MfaDelete>Enabled</MfaDelete>",
+         .code = "NotImplemented"},
+        {.name = "disabled", .content = "<Status>Disabled</Status>", .code = "MalformedXML"},
+        {.name = "a repeated status",
+         .content = "<Status>Enabled</Status><Status>Enabled</Status>",
+         .code = "MalformedXML"},
+        {.name = "no status", .content = "", .code = "IllegalVersioningConfigurationException"},
     };
 
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
+    FOR_EACH (row, cases) {
         struct buf xml = BUF_INIT, json = BUF_INIT;
-        buf_addf(&xml, "<VersioningConfiguration>%s</VersioningConfiguration>", cases[i].content);
-        settings_encode(&json, 1, (const char *[SETTING_COUNT]){[SETTING_VERSIONING] = xml.data});
+        buf_addf(&xml, "<VersioningConfiguration>%s</VersioningConfiguration>", row->content);
+        const char *documents[SETTING_COUNT] = {[SETTING_VERSIONING] = xml.data};
+        const uint64_t number = 1;
+        settings_encode(&json, number, documents);
 
         struct bucket_settings *settings = decode(json.data, json.len);
-        ck_assert_str_eq(error.code, cases[i].code);
-        ck_assert_int_eq(settings->versioning, cases[i].state);
+        ck_row(strcmp(error.code, row->code) == 0);
+        ck_row(settings->versioning == row->state);
 
         bucket_settings_release(settings);
         buf_free(&xml);
@@ -55,47 +69,85 @@ START_TEST(only_enabled_and_suspended_are_versioning_states)
 }
 END_TEST
 
-START_TEST(what_is_not_understood_is_unknown)
+START_TEST(settings_that_are_not_understood_are_unknown)
 {
-    static const char *const values[] = {"", "{}", "[]", "{\"number\":1,\"future\":\"x\"}",
-                                         "{\"number\":1,\"tagging\":5}"};
-    for (size_t i = 0; i < sizeof values / sizeof values[0]; i++) {
-        struct bucket_settings *settings = decode(values[i], strlen(values[i]));
-        ck_assert(settings->unknown);
+    static const struct {
+        const char *name, *json;
+    } rows[] = {
+        {"no text", ""},
+        {"no number", "{}"},
+        {"not an object", "[]"},
+        {"an unknown setting", "{\"number\":1,\"future\":\"x\"}"},
+        {"a document that is no text", "{\"number\":1,\"tagging\":5}"},
+    };
+
+    FOR_EACH (row, rows) {
+        struct bucket_settings *settings = decode(row->json, strlen(row->json));
+        ck_row(settings->unknown);
         bucket_settings_release(settings);
     }
 }
 END_TEST
 
-/* A value that is truncated or has a changed byte never loses a setting silently. */
-START_TEST(random_values_come_back_or_are_unknown)
+enum { ROUNDS = 2000 };
+
+static unsigned seed = 1;
+
+/* Encodes settings that have versioning and random tags. `tags` receives the tags' document, which
+ * has a quote, a newline and a character outside ASCII. */
+static void encode_random_settings(struct buf *json, uint64_t number, struct buf *tags)
 {
-    unsigned seed = 1;
-    for (int round = 0; round < 2000; round++) {
-        struct buf xml = BUF_INIT, json = BUF_INIT;
+    buf_adds(tags, "<Tagging a=\"b\">\n<TagSet>");
+    for (int i = rand_r(&seed) % 5; i > 0; i--)
+        buf_addf(tags, "<Tag><Key>é%d</Key><Value>%d</Value></Tag>", i, rand_r(&seed));
+    buf_adds(tags, "</TagSet></Tagging>");
+
+    const char *documents[SETTING_COUNT] = {
+        [SETTING_VERSIONING] = VERSIONING_ENABLED_DOCUMENT, [SETTING_TAGS] = tags->data};
+    settings_encode(json, number, documents);
+}
+
+static void assert_unknown_or_complete(const char *json, size_t len)
+{
+    struct bucket_settings *settings = decode(json, len);
+    if (!settings->unknown) {
+        ck_assert_int_eq(settings->versioning, VERSIONING_ENABLED);
+        ck_assert_ptr_nonnull(settings->text[SETTING_TAGS]);
+    }
+    bucket_settings_release(settings);
+}
+
+START_TEST(settings_are_encoded_as_one_line_and_decoded_unchanged)
+{
+    for (int round = 0; round < ROUNDS; round++) {
+        SCOPED_BUF json = BUF_INIT, tags = BUF_INIT;
         uint64_t number = (uint64_t)rand_r(&seed) + 1;
-        buf_adds(&xml, "<Tagging a=\"b\">\n<TagSet>");
-        for (int i = rand_r(&seed) % 5; i > 0; i--)
-            buf_addf(&xml, "<Tag><Key>é%d</Key><Value>%d</Value></Tag>", i, rand_r(&seed));
-        buf_adds(&xml, "</TagSet></Tagging>");
-        const char *text[SETTING_COUNT] = {
-            [SETTING_VERSIONING] = VERSIONING_ENABLED_DOCUMENT, [SETTING_TAGS] = xml.data};
-        settings_encode(&json, number, text);
+        encode_random_settings(&json, number, &tags);
         ck_assert_ptr_null(strchr(json.data, '\n'));
-        struct bucket_settings *settings = decode(json.data, json.len);
-        ck_assert(!settings->unknown && settings->number == number);
-        ck_assert_str_eq(settings->text[SETTING_TAGS], xml.data);
-        bucket_settings_release(settings);
 
-        /* Odd rounds truncate the value at a random byte, and even rounds change that byte. */
-        size_t at = (size_t)rand_r(&seed) % json.len;
-        json.data[at] = (char)rand_r(&seed);
-        settings = decode(json.data, round % 2 ? at : json.len);
-        ck_assert(settings->unknown ||
-                  (settings->versioning == VERSIONING_ENABLED && settings->text[SETTING_TAGS]));
+        struct bucket_settings *settings = decode(json.data, json.len);
+
+        ck_assert(!settings->unknown);
+        ck_assert_uint_eq(settings->number, number);
+        ck_assert_str_eq(settings->text[SETTING_TAGS], tags.data);
         bucket_settings_release(settings);
-        buf_free(&xml);
-        buf_free(&json);
+    }
+}
+END_TEST
+
+START_TEST(truncation_or_a_changed_byte_never_loses_a_setting_silently)
+{
+    for (int round = 0; round < ROUNDS; round++) {
+        SCOPED_BUF json = BUF_INIT, tags = BUF_INIT;
+        uint64_t number = (uint64_t)rand_r(&seed) + 1;
+        encode_random_settings(&json, number, &tags);
+
+        size_t truncated_len = (size_t)rand_r(&seed) % json.len;
+        assert_unknown_or_complete(json.data, truncated_len);
+
+        size_t position = (size_t)rand_r(&seed) % json.len;
+        json.data[position] = (char)rand_r(&seed);
+        assert_unknown_or_complete(json.data, json.len);
     }
 }
 END_TEST
@@ -103,8 +155,10 @@ END_TEST
 int main(void)
 {
     const TTest *const tests[] = {only_enabled_and_suspended_are_versioning_states,
-                                  what_is_not_understood_is_unknown,
-                                  random_values_come_back_or_are_unknown, NULL};
+                                  settings_that_are_not_understood_are_unknown,
+                                  settings_are_encoded_as_one_line_and_decoded_unchanged,
+                                  truncation_or_a_changed_byte_never_loses_a_setting_silently,
+                                  NULL};
     Suite *suite = suite_create("master_settings");
     suite_case(suite, "values", tests);
     return suite_run(suite);
