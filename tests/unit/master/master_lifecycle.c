@@ -1,95 +1,154 @@
-/* Lifecycle rules: which documents are accepted, and when they make something expire. */
+/*
+ * Tests which lifecycle documents are accepted, and when their rules make something expire.
+ *
+ * A *subject* is what a rule may apply to. Its *role* is one of a current object, a noncurrent
+ * version, a delete marker without versions (a *lone marker*), and a multipart upload.
+ * lifecycle_due() returns when a subject expires, and the rule that decides it.
+ */
 #include <stdlib.h>
 #include <string.h>
 
 #include "common/base/buf.h"
 #include "common/format/objects/properties.h"
 #include "master/buckets/lifecycle.h"
+#include "tests/unit/rows.h"
 #include "tests/unit/suite.h"
 
 /* A day lasts 1,000 ms here. As in S3, a period is rounded up to the next midnight. */
 enum { DAY = 1000 };
 
-static unsigned pick(unsigned *seed, unsigned limit)
+static unsigned seed = 1;
+
+static unsigned random_below(unsigned limit)
 {
-    return (unsigned)rand_r(seed) % limit;
+    return (unsigned)rand_r(&seed) % limit;
 }
 
-static void random_word(char word[4], unsigned *seed)
+static void random_word(char word[4])
 {
-    unsigned len = pick(seed, 4);
+    unsigned len = random_below(4);
     for (unsigned i = 0; i < len; i++)
-        word[i] = "ab"[pick(seed, 2)];
+        word[i] = "ab"[random_below(2)];
     word[len] = 0;
 }
 
-/* Appends a random rule, and returns when it makes the subject expire. A subject with NULL headers
- * matches any tag, and one with "" has no tags. */
-static uint64_t add_rule(struct buf *text, const struct lifecycle_subject *subject, unsigned *seed)
+/* The common prefix of the rules for objects, or of those for uploads. It is NULL if there is no
+ * such rule. */
+static const char *prefix_for_objects(const struct lifecycle *rules, size_t *len)
 {
+    return lifecycle_common_prefix(rules, false, len);
+}
+
+static const char *prefix_for_uploads(const struct lifecycle *rules, size_t *len)
+{
+    return lifecycle_common_prefix(rules, true, len);
+}
+
+/* A rule that expires current objects and noncurrent versions. */
+struct model_rule {
+    bool enabled;
+    bool needs_tag;
     char prefix[4];
-    bool enabled = pick(seed, 4), tagged = pick(seed, 4) == 0;
-    unsigned above = pick(seed, 4), below = above + 1 + pick(seed, 8);
-    unsigned days = 1 + pick(seed, 9), old_days = 1 + pick(seed, 9);
-    unsigned kept = 1 + pick(seed, 3);
-    random_word(prefix, seed);
-    buf_addf(text,
-             "<Rule><Status>%s</Status><Filter><And><Prefix>%s</Prefix>%s"
-             "<ObjectSizeGreaterThan>%u</ObjectSizeGreaterThan>"
-             "<ObjectSizeLessThan>%u</ObjectSizeLessThan></And></Filter>"
-             "<Expiration><Days>%u</Days></Expiration><NoncurrentVersionExpiration>"
-             "<NoncurrentDays>%u</NoncurrentDays><NewerNoncurrentVersions>%u"
-             "</NewerNoncurrentVersions></NoncurrentVersionExpiration></Rule>",
-             enabled ? "Enabled" : "Disabled", prefix,
-             tagged ? "<Tag><Key>k</Key><Value>v</Value></Tag>" : "", above, below, days, old_days,
-             kept);
-    bool old = subject->role == LIFECYCLE_NONCURRENT;
-    if (!enabled || strncmp(subject->name, prefix, strlen(prefix)) != 0 || subject->size <= above ||
-        subject->size >= below || (tagged && subject->headers) || (old && subject->newer < kept) ||
-        subject->role == LIFECYCLE_UPLOAD)
+    unsigned larger_than, smaller_than;
+    unsigned days, noncurrent_days;
+    unsigned kept_versions;
+};
+
+static struct model_rule random_rule(void)
+{
+    struct model_rule rule;
+    rule.enabled = random_below(4) != 0;
+    rule.needs_tag = random_below(4) == 0;
+    rule.larger_than = random_below(4);
+    rule.smaller_than = rule.larger_than + 1 + random_below(8);
+    rule.days = 1 + random_below(9);
+    rule.noncurrent_days = 1 + random_below(9);
+    rule.kept_versions = 1 + random_below(3);
+    random_word(rule.prefix);
+    return rule;
+}
+
+static void write_rule(struct buf *text, const struct model_rule *rule)
+{
+    buf_addf(text, "<Rule><Status>%s</Status>", rule->enabled ? "Enabled" : "Disabled");
+    buf_addf(text, "<Filter><And><Prefix>%s</Prefix>", rule->prefix);
+    if (rule->needs_tag)
+        buf_adds(text, "<Tag><Key>k</Key><Value>v</Value></Tag>");
+    buf_addf(text, "<ObjectSizeGreaterThan>%u</ObjectSizeGreaterThan>", rule->larger_than);
+    buf_addf(text, "<ObjectSizeLessThan>%u</ObjectSizeLessThan>", rule->smaller_than);
+    buf_adds(text, "</And></Filter>");
+    buf_addf(text, "<Expiration><Days>%u</Days></Expiration>", rule->days);
+    buf_adds(text, "<NoncurrentVersionExpiration>");
+    buf_addf(text, "<NoncurrentDays>%u</NoncurrentDays>", rule->noncurrent_days);
+    buf_addf(text, "<NewerNoncurrentVersions>%u</NewerNoncurrentVersions>", rule->kept_versions);
+    buf_adds(text, "</NoncurrentVersionExpiration></Rule>");
+}
+
+/* Returns when this rule alone should make the subject expire. */
+static uint64_t expected_due(const struct model_rule *rule, const struct lifecycle_subject *subject)
+{
+    if (!rule->enabled || subject->role == LIFECYCLE_UPLOAD)
         return LIFECYCLE_NEVER;
-    uint64_t due = subject->since_ms + (uint64_t)(old ? old_days : days) * DAY;
-    return due + DAY - due % DAY;
+    if (strncmp(subject->name, rule->prefix, strlen(rule->prefix)) != 0)
+        return LIFECYCLE_NEVER;
+    if (subject->size <= rule->larger_than || subject->size >= rule->smaller_than)
+        return LIFECYCLE_NEVER;
+    /* A subject with NULL headers matches any tag. The others here have no tags. */
+    if (rule->needs_tag && subject->headers != NULL)
+        return LIFECYCLE_NEVER;
+
+    uint64_t days = rule->days;
+    if (subject->role == LIFECYCLE_NONCURRENT) {
+        if (subject->newer < rule->kept_versions)
+            return LIFECYCLE_NEVER;
+        days = rule->noncurrent_days;
+    }
+    uint64_t end = subject->since_ms + days * DAY;
+    return end - end % DAY + DAY;
 }
 
 START_TEST(the_earliest_matching_rule_decides)
 {
-    unsigned seed = 1, matched = 0;
+    unsigned matched = 0;
     for (int round = 0; round < 2000; round++) {
         char name[4];
+        random_word(name);
+        struct lifecycle_subject subject = {.name = name, .len = strlen(name)};
+        subject.role = (enum lifecycle_role)random_below(LIFECYCLE_ROLES);
+        subject.size = random_below(8);
+        subject.since_ms = random_below(3 * DAY);
+        subject.newer = random_below(4);
+        subject.headers = random_below(2) ? "" : NULL;
+
+        uint64_t earliest = LIFECYCLE_NEVER;
         struct buf text = BUF_INIT;
-        struct setting_error error;
-        struct lifecycle_subject subject = {.name = name};
-        const struct lifecycle_rule *rule;
-        void *rules = NULL;
-        uint64_t expected = LIFECYCLE_NEVER;
-        size_t len;
-
-        random_word(name, &seed);
-        subject.len = strlen(name);
-        subject.role = (enum lifecycle_role)pick(&seed, LIFECYCLE_ROLES);
-        subject.size = pick(&seed, 8);
-        subject.since_ms = pick(&seed, 3 * DAY);
-        subject.newer = pick(&seed, 4);
-        subject.headers = pick(&seed, 2) ? "" : NULL;
-
         buf_adds(&text, "<" LIFECYCLE_ROOT ">");
-        for (unsigned count = 1 + pick(&seed, 6); count; count--) {
-            uint64_t due = add_rule(&text, &subject, &seed);
-            expected = due < expected ? due : expected;
+        for (unsigned left = 1 + random_below(6); left > 0; left--) {
+            const struct model_rule model = random_rule();
+            write_rule(&text, &model);
+            uint64_t due = expected_due(&model, &subject);
+            if (due < earliest)
+                earliest = due;
         }
         buf_adds(&text, "</" LIFECYCLE_ROOT ">");
-
+        void *rules = NULL;
+        struct setting_error error;
         ck_assert(lifecycle_kind.parse("b", text.data, text.len, &rules, &error));
-        ck_assert_uint_eq(lifecycle_due(rules, &subject, DAY, &rule), expected);
+
+        const struct lifecycle_rule *rule;
+        ck_assert_uint_eq(lifecycle_due(rules, &subject, DAY, &rule), earliest);
 
         /* The job lists only the keys with the common prefix, so that must not hide a match. */
-        const char *common = lifecycle_common_prefix(rules, false, &len);
-        ck_assert(!rule || (common && !strncmp(name, common, len)));
+        size_t len;
+        const char *common = prefix_for_objects(rules, &len);
+        if (rule) {
+            matched++;
+            ck_assert_ptr_nonnull(common);
+            ck_assert_int_eq(strncmp(name, common, len), 0);
+        }
         /* No rule is about uploads, so these have no common prefix. */
-        ck_assert_ptr_null(lifecycle_common_prefix(rules, true, &len));
+        ck_assert_ptr_null(prefix_for_uploads(rules, &len));
 
-        matched += rule != NULL;
         lifecycle_kind.free(rules);
         buf_free(&text);
     }
@@ -109,24 +168,41 @@ END_TEST
 #define DAYS(days)            XML(Expiration, XML(Days, #days))
 #define DATE(date)            XML(Expiration, XML(Date, date))
 #define MARKERS(text)         XML(Expiration, XML(ExpiredObjectDeleteMarker, text))
-#define OLD(content)          XML(NoncurrentVersionExpiration, content)
-#define AFTER(days)           XML(NoncurrentDays, #days)
+#define NONCURRENT(content)   XML(NoncurrentVersionExpiration, content)
+#define AFTER_DAYS(days)      XML(NoncurrentDays, #days)
 #define KEEP(count)           XML(NewerNoncurrentVersions, #count)
-#define ABORT(days)           XML(AbortIncompleteMultipartUpload, XML(DaysAfterInitiation, #days))
+#define ABORT_UPLOADS(days)   XML(AbortIncompleteMultipartUpload, XML(DaysAfterInitiation, #days))
 #define NEVER                 LIFECYCLE_NEVER
 
-/* Checks that the rules get S3's error `code`, or are accepted if that is "". The caller frees the
- * result in both cases. */
-static struct lifecycle *parse(const char *name, const char *rules, const char *code)
+/* Parses a document with these rules, and checks that it gets S3's error `code`, or is accepted if
+ * that is "". The caller frees the result in both cases. */
+static struct lifecycle *parse_expecting(const char *name, const char *rules, const char *code)
 {
-    struct setting_error error = {0};
-    void *parsed = NULL;
     SCOPED_BUF text = BUF_INIT;
     buf_addf(&text, XML(LifecycleConfiguration, "%s"), rules);
-    bool valid = lifecycle_kind.parse("b", text.data, text.len, &parsed, &error);
-    ck_assert_msg(valid == !*code && !strcmp(error.code, code), "%s: '%s' %s", name, error.code,
-                  error.why);
+    struct setting_error error = {0};
+    void *parsed = NULL;
+
+    bool is_accepted = lifecycle_kind.parse("b", text.data, text.len, &parsed, &error);
+
+    ck_assert_msg(strcmp(error.code, code) == 0, "%s: '%s' %s", name, error.code, error.why);
+    ck_assert_msg(is_accepted == (code[0] == 0), "%s", name);
     return parsed;
+}
+
+static struct lifecycle *parse_valid(const char *name, const char *rules)
+{
+    return parse_expecting(name, rules, "");
+}
+
+static void assert_accepted(const char *name, const char *rules)
+{
+    lifecycle_kind.free(parse_valid(name, rules));
+}
+
+static void assert_refused(const char *name, const char *rules, const char *code)
+{
+    lifecycle_kind.free(parse_expecting(name, rules, code));
 }
 
 START_TEST(invalid_rules_are_refused)
@@ -165,91 +241,155 @@ START_TEST(invalid_rules_are_refused)
         {"noon", RULE("", DATE("2030-01-01T12:00:00Z")), "InvalidArgument"},
         {"no boolean", RULE("", MARKERS("yes")), "MalformedXML"},
         {"markers by tag", RULE(TAG("a", "1"), MARKERS("true")), "InvalidRequest"},
-        {"nothing for old versions", RULE("", OLD("")), "MalformedXML"},
-        {"an unknown limit for them", RULE("", OLD(AFTER(1) XML(Keep, "1"))), "MalformedXML"},
-        {"0 days for them", RULE("", OLD(AFTER(0) KEEP(1))), "InvalidArgument"},
-        {"keep 0", RULE("", OLD(KEEP(0))), "InvalidArgument"},
-        {"keep 101", RULE("", OLD(KEEP(101))), "InvalidArgument"},
-        {"keep without a filter", ENABLED(PREFIX("") OLD(KEEP(1))), "InvalidRequest"},
+        {"nothing for noncurrent versions", RULE("", NONCURRENT("")), "MalformedXML"},
+        {"an unknown limit for noncurrent versions",
+         RULE("", NONCURRENT(AFTER_DAYS(1) XML(Keep, "1"))), "MalformedXML"},
+        {"0 days for noncurrent versions", RULE("", NONCURRENT(AFTER_DAYS(0) KEEP(1))),
+         "InvalidArgument"},
+        {"keep 0", RULE("", NONCURRENT(KEEP(0))), "InvalidArgument"},
+        {"keep 101", RULE("", NONCURRENT(KEEP(101))), "InvalidArgument"},
+        {"keep without a filter", ENABLED(PREFIX("") NONCURRENT(KEEP(1))), "InvalidRequest"},
         {"uploads without days", RULE("", XML(AbortIncompleteMultipartUpload, "")), "MalformedXML"},
-        {"uploads after 0 days", RULE("", ABORT(0)), "InvalidArgument"},
-        {"uploads by tag", RULE(TAG("a", "1"), ABORT(1)), "InvalidRequest"},
-        {"uploads by minimum size", RULE(ABOVE(0), ABORT(1)), "InvalidRequest"},
-        {"uploads by maximum size", RULE(BELOW(5), ABORT(1)), "InvalidRequest"},
+        {"uploads after 0 days", RULE("", ABORT_UPLOADS(0)), "InvalidArgument"},
+        {"uploads by tag", RULE(TAG("a", "1"), ABORT_UPLOADS(1)), "InvalidRequest"},
+        {"uploads by minimum size", RULE(ABOVE(0), ABORT_UPLOADS(1)), "InvalidRequest"},
+        {"uploads by maximum size", RULE(BELOW(5), ABORT_UPLOADS(1)), "InvalidRequest"},
         {"a transition", RULE("", DAYS(1) XML(Transition, "")), "NotImplemented"},
-        {"a transition of old versions", RULE("", DAYS(1) XML(NoncurrentVersionTransition, "")),
-         "NotImplemented"},
+        {"a transition of noncurrent versions",
+         RULE("", DAYS(1) XML(NoncurrentVersionTransition, "")), "NotImplemented"},
         {"a repeated ID", RULE("", XML(ID, "a") DAYS(1)) RULE("", XML(ID, "a") DAYS(2)),
          "InvalidArgument"},
         {"a valid rule follows", RULE("", DAYS(0)) RULE("", DAYS(1)), "InvalidArgument"},
     };
 
-    for (const struct row *row = rows; row < rows + sizeof rows / sizeof *rows; row++)
-        lifecycle_kind.free(parse(row->name, row->rules, row->code));
+    FOR_EACH (row, rows)
+        assert_refused(row->name, row->rules, row->code);
 }
 END_TEST
 
-START_TEST(the_limits_are_those_of_s3)
+START_TEST(a_document_may_have_1000_rules)
 {
-    static const struct row {
-        const char *name, *rules;
-        const char *unit; /* It is repeated in place of the '*'. A '#' becomes a new letter. */
-        unsigned limit;
-        const char *code;
-    } rows[] = {
-        {"rules", "*", RULE("", DAYS(1)), 1000, "InvalidRequest"},
-        {"ID", RULE("", XML(ID, "*") DAYS(1)), "\xc3\xbc", 255, "InvalidArgument"},
-        {"prefix", RULE(PREFIX("*"), DAYS(1)), "a", 1024, "InvalidRequest"},
-        {"tags", RULE(XML(And, "*"), DAYS(1)), TAG("#", "1"), 10, "InvalidRequest"},
-    };
+    SCOPED_BUF rules = BUF_INIT;
+    for (int i = 0; i < 1000; i++)
+        buf_adds(&rules, RULE("", DAYS(1)));
+    assert_accepted("1000 rules", rules.data);
 
-    /* Each limit is accepted, and one more is refused. */
-    for (const struct row *row = rows; row < rows + sizeof rows / sizeof *rows; row++)
-        for (unsigned count = row->limit; count <= row->limit + 1; count++) {
-            SCOPED_BUF rules = BUF_INIT;
-            buf_add(&rules, row->rules, strcspn(row->rules, "*"));
-            for (unsigned i = 0; i < count; i++)
-                for (const char *at = row->unit; *at; at++)
-                    buf_addc(&rules, *at == '#' ? (char)('a' + i) : *at);
-            buf_adds(&rules, strchr(row->rules, '*') + 1);
-            lifecycle_kind.free(parse(row->name, rules.data, count > row->limit ? row->code : ""));
-        }
+    buf_adds(&rules, RULE("", DAYS(1)));
+    assert_refused("1001 rules", rules.data, "InvalidRequest");
 }
 END_TEST
 
-/* The subject dates from 1,999 ms, so a period of N days ends at (N + 2) * DAY. It has 99 newer
- * noncurrent versions. A time of 0 means at once. A lone marker is a delete marker without
- * versions. */
-START_TEST(each_action_concerns_its_roles)
+/* Each character here has two bytes. */
+START_TEST(an_id_may_have_255_characters)
+{
+    SCOPED_BUF id = BUF_INIT;
+    for (int i = 0; i < 255; i++)
+        buf_adds(&id, "\xc3\xbc");
+    SCOPED_BUF rule = BUF_INIT;
+    buf_addf(&rule, RULE("", XML(ID, "%s") DAYS(1)), id.data);
+    assert_accepted("255 characters", rule.data);
+
+    buf_adds(&id, "\xc3\xbc");
+    buf_clear(&rule);
+    buf_addf(&rule, RULE("", XML(ID, "%s") DAYS(1)), id.data);
+    assert_refused("256 characters", rule.data, "InvalidArgument");
+}
+END_TEST
+
+START_TEST(a_prefix_may_have_1024_bytes)
+{
+    SCOPED_BUF prefix = BUF_INIT;
+    for (int i = 0; i < 1024; i++)
+        buf_adds(&prefix, "a");
+    SCOPED_BUF rule = BUF_INIT;
+    buf_addf(&rule, RULE(PREFIX("%s"), DAYS(1)), prefix.data);
+    assert_accepted("1024 bytes", rule.data);
+
+    buf_adds(&prefix, "a");
+    buf_clear(&rule);
+    buf_addf(&rule, RULE(PREFIX("%s"), DAYS(1)), prefix.data);
+    assert_refused("1025 bytes", rule.data, "InvalidRequest");
+}
+END_TEST
+
+START_TEST(a_filter_may_have_10_tags)
+{
+    SCOPED_BUF tags = BUF_INIT;
+    for (int i = 0; i < 10; i++)
+        buf_addf(&tags, TAG("%c", "1"), 'a' + i);
+    SCOPED_BUF rule = BUF_INIT;
+    buf_addf(&rule, RULE(XML(And, "%s"), DAYS(1)), tags.data);
+    assert_accepted("10 tags", rule.data);
+
+    buf_adds(&tags, TAG("k", "1"));
+    buf_clear(&rule);
+    buf_addf(&rule, RULE(XML(And, "%s"), DAYS(1)), tags.data);
+    assert_refused("11 tags", rule.data, "InvalidRequest");
+}
+END_TEST
+
+/* The subject dates from just before the second midnight, and has 99 newer noncurrent versions. */
+enum { SINCE_MS = 2 * DAY - 1, NEWER_VERSIONS = 99, AT_ONCE = 0 };
+#define JANUARY_2_1970_MS (24ULL * 60 * 60 * 1000)
+/* A period is rounded up to the next midnight, so in effect it begins at the second midnight. */
+#define DUE_AFTER(days) ((2ULL + (days)) * DAY)
+
+static void assert_due(const char *name, const struct lifecycle *rules, enum lifecycle_role role,
+                       uint64_t expected)
+{
+    const struct lifecycle_subject subject = {
+        .role = role, .name = "", .since_ms = SINCE_MS, .newer = NEWER_VERSIONS};
+    const struct lifecycle_rule *rule;
+
+    uint64_t due = lifecycle_due(rules, &subject, DAY, &rule);
+
+    ck_assert_msg(due == expected, "%s: role %d is due at another time", name, role);
+    if (expected == NEVER) {
+        ck_assert_msg(rule == NULL, "%s: role %d has a rule", name, role);
+        return;
+    }
+    ck_assert_msg(rule != NULL, "%s: role %d has no rule", name, role);
+    size_t len;
+    const char *prefix = role == LIFECYCLE_UPLOAD ? prefix_for_uploads(rules, &len)
+                                                  : prefix_for_objects(rules, &len);
+    ck_assert_msg(prefix != NULL, "%s: role %d would not be listed", name, role);
+}
+
+START_TEST(each_action_expires_only_the_roles_that_it_is_for)
 {
     static const struct row {
         const char *name, *rules;
-        uint64_t due[LIFECYCLE_ROLES]; /* current, noncurrent, lone marker, upload */
+        uint64_t current, noncurrent, lone_marker, upload; /* When each role is due. */
     } rows[] = {
-        {"days", RULE("", DAYS(2)), {4000, NEVER, 4000, NEVER}},
-        {"the most days", RULE("", DAYS(2147483647)), {2147483649000, NEVER, 2147483649000, NEVER}},
-        {"a date", RULE("", DATE("1970-01-02T00:00:00Z")), {86400000, NEVER, 86400000, NEVER}},
-        {"markers", RULE("", MARKERS("true")), {NEVER, NEVER, 0, NEVER}},
-        {"no markers", RULE("", MARKERS("false")), {NEVER, NEVER, NEVER, NEVER}},
-        {"old versions", ENABLED(PREFIX("") OLD(AFTER(3))), {NEVER, 5000, NEVER, NEVER}},
-        {"enough are newer", RULE("", OLD(KEEP(99))), {NEVER, 0, NEVER, NEVER}},
-        {"too few are newer", RULE("", OLD(AFTER(3) KEEP(100))), {NEVER, NEVER, NEVER, NEVER}},
-        {"uploads", RULE("", ABORT(1)), {NEVER, NEVER, NEVER, 3000}},
-        {"all", RULE("", DAYS(2) OLD(AFTER(3) KEEP(1)) ABORT(4)), {4000, 5000, 4000, 6000}},
+        {"days", RULE("", DAYS(2)), .current = DUE_AFTER(2), .noncurrent = NEVER,
+         .lone_marker = DUE_AFTER(2), .upload = NEVER},
+        {"the most days", RULE("", DAYS(2147483647)), .current = DUE_AFTER(2147483647),
+         .noncurrent = NEVER, .lone_marker = DUE_AFTER(2147483647), .upload = NEVER},
+        {"a date", RULE("", DATE("1970-01-02T00:00:00Z")), .current = JANUARY_2_1970_MS,
+         .noncurrent = NEVER, .lone_marker = JANUARY_2_1970_MS, .upload = NEVER},
+        {"markers", RULE("", MARKERS("true")), .current = NEVER, .noncurrent = NEVER,
+         .lone_marker = AT_ONCE, .upload = NEVER},
+        {"no markers", RULE("", MARKERS("false")), .current = NEVER, .noncurrent = NEVER,
+         .lone_marker = NEVER, .upload = NEVER},
+        {"noncurrent versions", ENABLED(PREFIX("") NONCURRENT(AFTER_DAYS(3))), .current = NEVER,
+         .noncurrent = DUE_AFTER(3), .lone_marker = NEVER, .upload = NEVER},
+        {"enough are newer", RULE("", NONCURRENT(KEEP(99))), .current = NEVER,
+         .noncurrent = AT_ONCE, .lone_marker = NEVER, .upload = NEVER},
+        {"too few are newer", RULE("", NONCURRENT(AFTER_DAYS(3) KEEP(100))), .current = NEVER,
+         .noncurrent = NEVER, .lone_marker = NEVER, .upload = NEVER},
+        {"uploads", RULE("", ABORT_UPLOADS(1)), .current = NEVER, .noncurrent = NEVER,
+         .lone_marker = NEVER, .upload = DUE_AFTER(1)},
+        {"all", RULE("", DAYS(2) NONCURRENT(AFTER_DAYS(3) KEEP(1)) ABORT_UPLOADS(4)),
+         .current = DUE_AFTER(2), .noncurrent = DUE_AFTER(3), .lone_marker = DUE_AFTER(2),
+         .upload = DUE_AFTER(4)},
     };
 
-    for (const struct row *row = rows; row < rows + sizeof rows / sizeof *rows; row++) {
-        struct lifecycle *rules = parse(row->name, row->rules, "");
-        for (enum lifecycle_role role = 0; role < LIFECYCLE_ROLES; role++) {
-            const struct lifecycle_subject subject = {role, "", .since_ms = 1999, .newer = 99};
-            const struct lifecycle_rule *rule;
-            size_t len;
-            ck_assert_msg(lifecycle_due(rules, &subject, DAY, &rule) == row->due[role] &&
-                              !rule == (row->due[role] == NEVER),
-                          "%s, role %d", row->name, role);
-            ck_assert_msg(!rule || lifecycle_common_prefix(rules, role == LIFECYCLE_UPLOAD, &len),
-                          "%s", row->name);
-        }
+    FOR_EACH (row, rows) {
+        struct lifecycle *rules = parse_valid(row->name, row->rules);
+        assert_due(row->name, rules, LIFECYCLE_CURRENT, row->current);
+        assert_due(row->name, rules, LIFECYCLE_NONCURRENT, row->noncurrent);
+        assert_due(row->name, rules, LIFECYCLE_LONE_MARKER, row->lone_marker);
+        assert_due(row->name, rules, LIFECYCLE_UPLOAD, row->upload);
         lifecycle_kind.free(rules);
     }
 }
@@ -264,17 +404,17 @@ START_TEST(an_object_must_match_every_term)
         uint64_t size;
         bool matches;
     } rows[] = {
-        {"an empty object", RULE("", DAYS(1)), 0, true},
-        {"a huge object", RULE("", DAYS(1)), INT64_MAX, true},
+        {"an empty object", RULE("", DAYS(1)), .size = 0, .matches = true},
+        {"a huge object", RULE("", DAYS(1)), .size = INT64_MAX, .matches = true},
         {"the whole name", RULE(PREFIX("ab"), DAYS(1)), .matches = true},
         {"more than the name", RULE(PREFIX("abc"), DAYS(1)), .matches = false},
         {"another case", RULE(PREFIX("aB"), DAYS(1)), .matches = false},
         {"a prefix without a filter", ENABLED(PREFIX("a") DAYS(1)), .matches = true},
         {"another prefix without a filter", ENABLED(PREFIX("b") DAYS(1)), .matches = false},
-        {"not above 0", RULE(ABOVE(0), DAYS(1)), 0, false},
-        {"above 0", RULE(ABOVE(0), DAYS(1)), 1, true},
-        {"below 1", RULE(BELOW(1), DAYS(1)), 0, true},
-        {"not below 1", RULE(BELOW(1), DAYS(1)), 1, false},
+        {"not above 0", RULE(ABOVE(0), DAYS(1)), .size = 0, .matches = false},
+        {"above 0", RULE(ABOVE(0), DAYS(1)), .size = 1, .matches = true},
+        {"below 1", RULE(BELOW(1), DAYS(1)), .size = 0, .matches = true},
+        {"not below 1", RULE(BELOW(1), DAYS(1)), .size = 1, .matches = false},
         {"one tag", RULE(TAG("b", "2"), DAYS(1)), .matches = true},
         {"the other tag's value", RULE(TAG("a", "2"), DAYS(1)), .matches = false},
         {"part of the value", RULE(TAG("a", "1"), DAYS(1)), .matches = false},
@@ -286,51 +426,77 @@ START_TEST(an_object_must_match_every_term)
          .matches = false},
     };
 
-    for (const struct row *row = rows; row < rows + sizeof rows / sizeof *rows; row++) {
-        struct lifecycle *rules = parse(row->name, row->rules, "");
+    FOR_EACH (row, rows) {
+        struct lifecycle *rules = parse_valid(row->name, row->rules);
         const struct lifecycle_subject subject = {
             .name = "abc", .len = 2, .size = row->size, .headers = PROPERTY_TAGS ": a=12&b=2\n"};
         const struct lifecycle_rule *rule;
-        ck_assert_msg((lifecycle_due(rules, &subject, DAY, &rule) != NEVER) == row->matches, "%s",
-                      row->name);
+
+        bool matches = lifecycle_due(rules, &subject, DAY, &rule) != NEVER;
+
+        ck_row(matches == row->matches);
         lifecycle_kind.free(rules);
     }
 }
 END_TEST
 
-START_TEST(the_deciding_rule_and_the_common_prefix_are_found)
+static struct lifecycle *parse_five_rules(void)
 {
-    struct lifecycle *rules =
-        parse("five rules",
-              RULE(PREFIX("ab"), DAYS(3)) RULE(PREFIX("abc"), DAYS(2)) RULE(PREFIX("abd"), DAYS(1))
-                  RULE(PREFIX("up/"), ABORT(1))
-                      XML(Rule, XML(Status, "Disabled") PREFIX("") DAYS(1) ABORT(1)),
-              "");
-    const struct lifecycle_subject subject = {.name = "abc", .len = 3};
+    SCOPED_BUF text = BUF_INIT;
+    buf_adds(&text, RULE(PREFIX("ab"), DAYS(3)));
+    buf_adds(&text, RULE(PREFIX("abc"), DAYS(2)));
+    buf_adds(&text, RULE(PREFIX("abd"), DAYS(1)));
+    buf_adds(&text, RULE(PREFIX("up/"), ABORT_UPLOADS(1)));
+    buf_adds(&text, XML(Rule, XML(Status, "Disabled") PREFIX("") DAYS(1) ABORT_UPLOADS(1)));
+    return parse_valid("five rules", text.data);
+}
+
+START_TEST(the_matching_rule_with_the_fewest_days_is_returned)
+{
+    struct lifecycle *rules = parse_five_rules();
+    const struct lifecycle_subject subject = {.name = "abc", .len = 3, .since_ms = 0};
     const struct lifecycle_rule *rule;
+
+    uint64_t due = lifecycle_due(rules, &subject, DAY, &rule);
+
+    /* The second rule has two days, and the object expires at the midnight after them. */
+    ck_assert_ptr_eq(rule, &rules->rules[1]);
+    ck_assert_uint_eq(due, 3ULL * DAY);
+    lifecycle_kind.free(rules);
+}
+END_TEST
+
+START_TEST(objects_and_uploads_each_have_a_common_prefix_that_ignores_disabled_rules)
+{
+    struct lifecycle *rules = parse_five_rules();
     size_t len;
 
-    /* Of the two matching rules, the one with fewer days decides. */
-    ck_assert(lifecycle_due(rules, &subject, DAY, &rule) == 3000 && rule == &rules->rules[1]);
+    const char *prefix = prefix_for_objects(rules, &len);
+    ck_assert_uint_eq(len, strlen("ab"));
+    ck_assert_mem_eq(prefix, "ab", len);
 
-    /* Objects and uploads each have a common prefix, which ignores the disabled rule. */
-    ck_assert(!strncmp(lifecycle_common_prefix(rules, false, &len), "ab", 2) && len == 2);
-    ck_assert(!strncmp(lifecycle_common_prefix(rules, true, &len), "up/", 3) && len == 3);
-
+    prefix = prefix_for_uploads(rules, &len);
+    ck_assert_uint_eq(len, strlen("up/"));
+    ck_assert_mem_eq(prefix, "up/", len);
     lifecycle_kind.free(rules);
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {the_earliest_matching_rule_decides,
-                                  invalid_rules_are_refused,
-                                  the_limits_are_those_of_s3,
-                                  each_action_concerns_its_roles,
-                                  an_object_must_match_every_term,
-                                  the_deciding_rule_and_the_common_prefix_are_found,
-                                  NULL};
-    Suite *suite = suite_create("lifecycle");
+    const TTest *const tests[] = {
+        the_earliest_matching_rule_decides,
+        invalid_rules_are_refused,
+        a_document_may_have_1000_rules,
+        an_id_may_have_255_characters,
+        a_prefix_may_have_1024_bytes,
+        a_filter_may_have_10_tags,
+        each_action_expires_only_the_roles_that_it_is_for,
+        an_object_must_match_every_term,
+        the_matching_rule_with_the_fewest_days_is_returned,
+        objects_and_uploads_each_have_a_common_prefix_that_ignores_disabled_rules,
+        NULL};
+    Suite *suite = suite_create("master_lifecycle");
     suite_case(suite, "lifecycle", tests);
     return suite_run(suite);
 }

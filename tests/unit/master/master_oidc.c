@@ -5,6 +5,8 @@
  * result breaks a rule of safety, for example if an expired token is accepted. All but
  * check_description() return whether the input was accepted. The tables write JSON with single
  * quotes. A row's `cause` is a part of the expected error message, or NULL if the row is accepted.
+ *
+ * oidc_checks.h provides `oidc`, which holds valid options for the issuer ISSUER.
  */
 #include "tests/fuzz/oidc_checks.h"
 #include "tests/fuzz/web_session_checks.h"
@@ -19,44 +21,50 @@ enum { ROUNDS = 2000 };
 
 static unsigned seed = 1;
 
-static size_t below(size_t limit)
+static size_t random_below(size_t limit)
 {
     return (size_t)rand_r(&seed) % limit;
 }
 
 /* Checks a valid input, and then copies of it in which a few bytes are replaced or removed. Some
  * copies must be refused and some accepted, so that both paths are checked. */
-static void vary(bool (*check_input)(const char *text), const char *valid, unsigned rounds)
+static void check_with_random_changes(bool (*check_input)(const char *text), const char *valid,
+                                      unsigned rounds)
 {
     static const char bytes[] = "\"\\{}[]:,.=%/@#-_ \n019eEA\xff";
     unsigned refused = 0;
     ck_assert(check_input(valid));
     for (unsigned round = 0; round < rounds; round++) {
         char *text = strdup(valid);
-        for (size_t changes = 1 + below(3); changes--;) {
-            char *at = text + below(strlen(text));
-            if (below(4))
-                *at = bytes[below(sizeof bytes - 1)];
+        for (size_t changes = 1 + random_below(3); changes > 0; changes--) {
+            char *at = text + random_below(strlen(text));
+            bool replaces = random_below(4) != 0;
+            if (replaces)
+                *at = bytes[random_below(sizeof bytes - 1)];
             else
                 memmove(at, at + 1, strlen(at));
         }
-        refused += !check_input(text);
+        if (!check_input(text))
+            refused++;
         free(text);
     }
     ck_assert_uint_gt(refused, 0);
     ck_assert_uint_lt(refused, rounds);
 }
 
-/* The first vary() changes the encoded token, and the second changes its JSON before it is
- * encoded. */
-START_TEST(changed_tokens_are_parsed_safely)
+START_TEST(tokens_that_are_changed_after_encoding_are_parsed_safely)
 {
     SCOPED_BUF token = BUF_INIT;
     add_part(&token, HEADER, strlen(HEADER));
     add_part(&token, CLAIMS(VALID_TIMES), strlen(CLAIMS(VALID_TIMES)));
     buf_adds(&token, signed_token.signature);
-    vary(check_token, token.data, ROUNDS);
-    vary(check_token_parts, HEADER CLAIMS(VALID_TIMES), ROUNDS);
+    check_with_random_changes(check_token, token.data, ROUNDS);
+}
+END_TEST
+
+START_TEST(tokens_that_are_changed_before_encoding_are_parsed_safely)
+{
+    check_with_random_changes(check_token_parts, HEADER CLAIMS(VALID_TIMES), ROUNDS);
 }
 END_TEST
 
@@ -64,56 +72,72 @@ END_TEST
  * up to 300 seconds ahead. */
 START_TEST(a_token_is_valid_only_between_its_times)
 {
-    ck_assert(check_token_parts(HEADER CLAIMS("\"iat\":1,\"exp\":1700000101")));
-    ck_assert(!check_token_parts(HEADER CLAIMS("\"iat\":1,\"exp\":1700000100")));
-    ck_assert(
-        check_token_parts(HEADER CLAIMS("\"iat\":1700000400,\"nbf\":1700000400,\"exp\":1e300")));
-    ck_assert(!check_token_parts(HEADER CLAIMS("\"iat\":1700000401,\"exp\":1e300")));
-    ck_assert(!check_token_parts(HEADER CLAIMS("\"iat\":1,\"nbf\":1700000401,\"exp\":1e300")));
-    ck_assert(!check_token_parts(HEADER CLAIMS("\"iat\":1,\"exp\":-1")));
-    ck_assert(!check_token_parts(HEADER CLAIMS("\"iat\":1,\"exp\":1,\"exp\":1e300")));
+    static const struct {
+        const char *name, *token;
+        bool is_valid;
+    } rows[] = {
+        {"it expires in a second", HEADER CLAIMS("\"iat\":1,\"exp\":1700000101"), .is_valid = true},
+        {"it expires now", HEADER CLAIMS("\"iat\":1,\"exp\":1700000100"), .is_valid = false},
+        {"it begins 300 seconds ahead",
+         HEADER CLAIMS("\"iat\":1700000400,\"nbf\":1700000400,\"exp\":1e300"), .is_valid = true},
+        {"it was issued 301 seconds ahead", HEADER CLAIMS("\"iat\":1700000401,\"exp\":1e300"),
+         .is_valid = false},
+        {"it is not valid before 301 seconds ahead",
+         HEADER CLAIMS("\"iat\":1,\"nbf\":1700000401,\"exp\":1e300"), .is_valid = false},
+        {"a negative expiry", HEADER CLAIMS("\"iat\":1,\"exp\":-1"), .is_valid = false},
+        {"two expiries", HEADER CLAIMS("\"iat\":1,\"exp\":1,\"exp\":1e300"), .is_valid = false},
+    };
+
+    FOR_EACH (row, rows)
+        ck_row(check_token_parts(row->token) == row->is_valid);
 }
 END_TEST
 
 START_TEST(changed_key_sets_are_parsed_safely)
 {
-    vary(check_key_set, KEY_SET, ROUNDS / 4);
+    check_with_random_changes(check_key_set, KEY_SET, ROUNDS / 4);
 }
 END_TEST
 
 START_TEST(changed_discovery_documents_are_parsed_safely)
 {
-    vary(check_discovery,
-         "{\"issuer\":\"" ISSUER "\",\"jwks_uri\":\"https://a/keys\","
-         "\"authorization_endpoint\":\"https://a/b?c\",\"token_endpoint\":\"https://a:1/token\","
-         "\"userinfo_endpoint\":\"https://a/me\",\"scopes_supported\":[\"realm.roles\"]}",
-         ROUNDS);
+    check_with_random_changes(
+        check_discovery,
+        "{\"issuer\":\"" ISSUER "\",\"jwks_uri\":\"https://a/keys\","
+        "\"authorization_endpoint\":\"https://a/b?c\",\"token_endpoint\":\"https://a:1/token\","
+        "\"userinfo_endpoint\":\"https://a/me\",\"scopes_supported\":[\"realm.roles\"]}",
+        ROUNDS);
 }
 END_TEST
 
 /* The first line is an item of --oidc-subject, as SUBJECT=POLICY, and the second is a subject. */
 START_TEST(changed_subjects_are_matched_safely)
 {
-    vary(check_subject, "cn%3Dann%2Cou%3Dstaff=readonly\ncn=ann,ou=staff", ROUNDS);
-    vary(check_subject, "system:serviceaccount:a:b=readonly\nsystem:serviceaccount:a:b", ROUNDS);
+    check_with_random_changes(check_subject, "cn%3Dann%2Cou%3Dstaff=readonly\ncn=ann,ou=staff",
+                              ROUNDS);
+    check_with_random_changes(
+        check_subject, "system:serviceaccount:a:b=readonly\nsystem:serviceaccount:a:b", ROUNDS);
 }
 END_TEST
 
 /* After two numbers, a session's first line has its kind, subject, name, policies and audience. */
 START_TEST(changed_session_tokens_are_parsed_safely)
 {
-    vary(check_web_session, "2 1700003600 s3 job%2F1 ann readonly,readwrite larder\n{}", ROUNDS);
-    vary(check_web_session, "2 1700003600 admin ann   larder\n", ROUNDS);
+    check_with_random_changes(check_web_session,
+                              "2 1700003600 s3 job%2F1 ann readonly,readwrite larder\n{}", ROUNDS);
+    check_with_random_changes(check_web_session, "2 1700003600 admin ann   larder\n", ROUNDS);
 }
 END_TEST
 
-/* No byte in a subject can add a word to such a line, and so change its kind or its policies. */
-START_TEST(every_identity_can_be_described)
+/* An extra word in a session's first line could change its kind or its policies. */
+START_TEST(no_subject_can_change_the_other_words_of_a_session)
 {
     for (unsigned round = 0; round < ROUNDS; round++) {
         char subject[OIDC_SUBJECT_MAX + 1] = {0};
-        for (size_t len = 1 + below(OIDC_SUBJECT_MAX); len--;)
-            subject[len] = (char)(1 + below(255));
+        size_t len = 1 + random_below(OIDC_SUBJECT_MAX);
+        for (size_t i = len; i > 0; i--)
+            subject[i - 1] = (char)(1 + random_below(255));
+
         check_description(subject);
     }
 }
@@ -152,30 +176,42 @@ END_TEST
 
 /* KEY_SET has the one P-256 key that made `signed_token`. Each row replaces `from` with `to` in
  * that set, and gives the token the ID `key_id`. */
-START_TEST(which_keys_verify_a_token)
+START_TEST(only_a_suitable_key_verifies_a_token)
 {
-#define USE   "\"use\":\"sig\""
-#define WRONG "{'kty':'EC','crv':'P-256'},"
+#define USE       "\"use\":\"sig\""
+#define OTHER_KEY "{'kty':'EC','crv':'P-256'},"
     static const struct {
         const char *name, *from, *to, *key_id;
         enum jws_result result;
     } rows[] = {
-        {"the same ID", USE, "'kid':'1'", "1", JWS_VALID},
-        {"another ID", USE, "'kid':'2'", "1", JWS_NO_KEY},
-        {"a token without an ID", USE, "'kid':'1'", NULL, JWS_VALID},
-        {"a key without an ID", USE, USE, "1", JWS_VALID},
-        {"a key for encryption", USE, "'use':'enc'", NULL, JWS_NO_KEY},
-        {"the same algorithm", USE, "'alg':'ES256'", NULL, JWS_VALID},
-        {"another algorithm", USE, "'alg':'ES384'", NULL, JWS_NO_KEY},
-        {"a key that may verify", USE, "'key_ops':['sign','verify']", NULL, JWS_VALID},
-        {"a key that may not", USE, "'key_ops':['encrypt']", NULL, JWS_NO_KEY},
-        {"another curve", "P-256", "P-384", NULL, JWS_NO_KEY},
-        {"a symmetric key", "EC", "oct", NULL, JWS_NO_KEY},
+        {.name = "the same ID", .from = USE, .to = "'kid':'1'", .key_id = "1", .result = JWS_VALID},
+        {.name = "another ID", .from = USE, .to = "'kid':'2'", .key_id = "1", .result = JWS_NO_KEY},
+        {.name = "a token without an ID", .from = USE, .to = "'kid':'1'", .result = JWS_VALID},
+        {.name = "a key without an ID", .from = USE, .to = USE, .key_id = "1", .result = JWS_VALID},
+        {.name = "a key for encryption", .from = USE, .to = "'use':'enc'", .result = JWS_NO_KEY},
+        {.name = "the same algorithm", .from = USE, .to = "'alg':'ES256'", .result = JWS_VALID},
+        {.name = "another algorithm", .from = USE, .to = "'alg':'ES384'", .result = JWS_NO_KEY},
+        {.name = "a key that may verify",
+         .from = USE,
+         .to = "'key_ops':['sign','verify']",
+         .result = JWS_VALID},
+        {.name = "a key that may not verify",
+         .from = USE,
+         .to = "'key_ops':['encrypt']",
+         .result = JWS_NO_KEY},
+        {.name = "another curve", .from = "P-256", .to = "P-384", .result = JWS_NO_KEY},
+        {.name = "a symmetric key", .from = "EC", .to = "oct", .result = JWS_NO_KEY},
         /* "TCY4" begins the key's x coordinate. */
-        {"another key", "TCY4", "TCY5", NULL, JWS_INVALID},
+        {.name = "another key", .from = "TCY4", .to = "TCY5", .result = JWS_INVALID},
         /* Only the first four suitable keys are tried. */
-        {"the fourth key", "[", "['text',{}," WRONG WRONG WRONG, NULL, JWS_VALID},
-        {"the fifth key", "[", "[" WRONG WRONG WRONG WRONG, NULL, JWS_INVALID},
+        {.name = "the fourth key",
+         .from = "[",
+         .to = "['text',{}," OTHER_KEY OTHER_KEY OTHER_KEY,
+         .result = JWS_VALID},
+        {.name = "the fifth key",
+         .from = "[",
+         .to = "[" OTHER_KEY OTHER_KEY OTHER_KEY OTHER_KEY,
+         .result = JWS_INVALID},
     };
 
     ck_assert(check_key_set(KEY_SET));
@@ -188,32 +224,40 @@ START_TEST(which_keys_verify_a_token)
         jws.key_id = row->key_id;
         ck_assert_msg(jws_verify(&jws, keys) == row->result, "%s", row->name);
     }
-
-    /* An RSA key needs 2,048 bits, and each base64 digit has six. */
-    for (int digits = 341; digits <= 342; digits++) {
-        SCOPED_BUF text = BUF_INIT;
-        buf_addf(&text, "{'keys':[{},{'kty':'RSA','n':'%0*d'}]}", digits, 0);
-        SCOPED_JSON *keys = json_of(text.data);
-        ck_assert(jws_has_usable_key(keys) == (digits * 6 >= 2048));
-    }
 }
 END_TEST
 
-START_TEST(which_discovery_documents_are_accepted)
+static bool rsa_key_is_usable(int base64_digits)
+{
+    SCOPED_BUF text = BUF_INIT;
+    buf_addf(&text, "{'keys':[{},{'kty':'RSA','n':'%0*d'}]}", base64_digits, 0);
+    SCOPED_JSON *keys = json_of(text.data);
+    return jws_has_usable_key(keys);
+}
+
+/* Each base64 digit has six bits. */
+START_TEST(an_rsa_key_needs_2048_bits)
+{
+    ck_assert(!rsa_key_is_usable(341)); /* 2,046 bits */
+    ck_assert(rsa_key_is_usable(342));  /* 2,052 bits */
+}
+END_TEST
+
+START_TEST(a_discovery_document_needs_the_same_issuer_and_secure_urls)
 {
     static const struct {
         const char *name, *issuer, *members;
         bool is_accepted;
     } rows[] = {
-        {"a final slash", ISSUER "/", "'jwks_uri':'https://a'", true},
-        {"a longer issuer", ISSUER ".org", "'jwks_uri':'https://a'", false},
-        {"a shorter issuer", "https://issuer", "'jwks_uri':'https://a'", false},
-        {"no keys", ISSUER, "'jwks_uri':''", false},
-        {"keys without TLS", ISSUER, "'jwks_uri':'http://keys'", false},
-        {"a user name", ISSUER, "'jwks_uri':'https://a@b'", false},
-        {"no host", ISSUER, "'jwks_uri':'https:///a'", false},
+        {"a final slash", ISSUER "/", "'jwks_uri':'https://a'", .is_accepted = true},
+        {"a longer issuer", ISSUER ".org", "'jwks_uri':'https://a'", .is_accepted = false},
+        {"a shorter issuer", "https://issuer", "'jwks_uri':'https://a'", .is_accepted = false},
+        {"no keys", ISSUER, "'jwks_uri':''", .is_accepted = false},
+        {"keys without TLS", ISSUER, "'jwks_uri':'http://keys'", .is_accepted = false},
+        {"a user name", ISSUER, "'jwks_uri':'https://a@b'", .is_accepted = false},
+        {"no host", ISSUER, "'jwks_uri':'https:///a'", .is_accepted = false},
         {"tokens without TLS", ISSUER, "'jwks_uri':'https://a','token_endpoint':'http://ab'",
-         false},
+         .is_accepted = false},
     };
 
     FOR_EACH (row, rows) {
@@ -225,17 +269,18 @@ START_TEST(which_discovery_documents_are_accepted)
 }
 END_TEST
 
-START_TEST(which_options_are_accepted)
+START_TEST(invalid_options_are_refused_with_their_cause)
 {
     const struct {
         const char *name, *issuer, *admin, *cause;
         struct option_list policies, subjects;
         bool has_no_audience;
     } rows[] = {
-        {"the document's URL", " HTTPS://issuer.example" OIDC_DISCOVERY, .policies = LIST("*")},
+        {"the document's URL", .issuer = " HTTPS://issuer.example" OIDC_DISCOVERY,
+         .policies = LIST("*")},
         {"only a subject", .subjects = LIST("cn%3Dann=a")},
-        {"no TLS", "http://issuer.example", .cause = "--oidc-insecure-http"},
-        {"a query", ISSUER "?a", .cause = "not an https"},
+        {"no TLS", .issuer = "http://issuer.example", .cause = "--oidc-insecure-http"},
+        {"a query", .issuer = ISSUER "?a", .cause = "not an https"},
         {"no grant", .cause = "nobody could sign in"},
         {"no audience", .has_no_audience = true, .cause = "--oidc-audience"},
         {"an admin without a client", .admin = "operators", .cause = "need --oidc-client-id"},
@@ -249,15 +294,20 @@ START_TEST(which_options_are_accepted)
 
     FOR_EACH (row, rows) {
         SCOPED_BUF why = BUF_INIT;
-        struct oidc_options options = {.issuer = strdup(or_else(row->issuer, ISSUER)),
-                                       .admin = strdup(or_else(row->admin, " ")),
-                                       .audiences = {oidc.audiences.items, !row->has_no_audience},
-                                       .policies = row->policies,
-                                       .subjects = row->subjects};
+        struct oidc_options options = {
+            .issuer = strdup(or_else(row->issuer, ISSUER)),
+            .admin = strdup(or_else(row->admin, " ")),
+            .audiences = {.items = oidc.audiences.items, .count = row->has_no_audience ? 0 : 1},
+            .policies = row->policies,
+            .subjects = row->subjects};
 
-        ck_assert_msg(oidc_options_check(&options, &why) == !row->cause, "%s", row->name);
+        bool is_accepted = oidc_options_check(&options, &why);
+
+        ck_row(is_accepted == (row->cause == NULL));
         assert_cause(row->name, why.data, row->cause);
-        ck_assert(row->cause || !strcmp(options.issuer, ISSUER));
+        /* The check normalizes the issuer's URL. */
+        if (is_accepted)
+            ck_assert_str_eq(options.issuer, ISSUER);
 
         free(options.issuer);
         free(options.admin);
@@ -265,29 +315,34 @@ START_TEST(which_options_are_accepted)
 }
 END_TEST
 
-START_TEST(which_extra_issuers_are_accepted)
+/* An extra issuer is a URL, followed by its settings. A comma separates two such items. */
+#define CI_ISSUER      "https://ci.example "
+#define VALID_SETTINGS "audience=a subject=s=p"
+
+START_TEST(invalid_extra_issuers_are_refused_with_their_cause)
 {
-#define CI    "https://ci.example "
-#define GRANT "audience=a subject=s=p"
     static const struct {
         const char *name, *items, *cause;
     } rows[] = {
-        {"one", CI GRANT, NULL},
-        {"quotes, tabs and capitals", CI "\t Audience=a  subject=\"a b=p\"", NULL},
-        {"lines add up", CI "audience=a,https://ci.example/ subject=s=p", NULL},
-        {"another client does not", CI "audience=a," CI "client-id=c subject=s=p", "Add subject="},
-        {"a list of audiences", CI GRANT " audience=b,c", "A comma starts"},
-        {"no audience", CI "subject=s=p", "Add audience="},
-        {"an empty audience", CI GRANT " audience=", "is not one of"},
-        {"a claim", CI GRANT " policies=*", "is not one of"},
-        {"an admin", CI GRANT " admin=a", "is not one of"},
-        {"a pattern", CI "audience=a subject=repo:*=p", "must be exact"},
-        {"an open quote", CI GRANT " ca=\"a", "not closed"},
-        {"a role without a client", CI "audience=a role-policies=p", "needs client-id"},
-        {"HTTP", "http://ci " GRANT, "plain HTTP"},
-        {"HTTP with its word", "http://ci insecure-http " GRANT, NULL},
-        {"a value for that word", "http://ci insecure-http=false " GRANT, "is not one of"},
-        {"nine",
+        {"one issuer", CI_ISSUER VALID_SETTINGS, NULL},
+        {"quotes, tabs and capitals", CI_ISSUER "\t Audience=a  subject=\"a b=p\"", NULL},
+        {"two items for one issuer add up", CI_ISSUER "audience=a,https://ci.example/ subject=s=p",
+         NULL},
+        {"items with different clients do not add up",
+         CI_ISSUER "audience=a," CI_ISSUER "client-id=c subject=s=p", "Add subject="},
+        {"a list of audiences", CI_ISSUER VALID_SETTINGS " audience=b,c", "A comma starts"},
+        {"no audience", CI_ISSUER "subject=s=p", "Add audience="},
+        {"an empty audience", CI_ISSUER VALID_SETTINGS " audience=", "is not one of"},
+        {"a claim", CI_ISSUER VALID_SETTINGS " policies=*", "is not one of"},
+        {"an admin", CI_ISSUER VALID_SETTINGS " admin=a", "is not one of"},
+        {"a pattern", CI_ISSUER "audience=a subject=repo:*=p", "must be exact"},
+        {"an open quote", CI_ISSUER VALID_SETTINGS " ca=\"a", "not closed"},
+        {"a role without a client", CI_ISSUER "audience=a role-policies=p", "needs client-id"},
+        {"HTTP", "http://ci " VALID_SETTINGS, "plain HTTP"},
+        {"HTTP with insecure-http", "http://ci insecure-http " VALID_SETTINGS, NULL},
+        {"a value for insecure-http", "http://ci insecure-http=false " VALID_SETTINGS,
+         "is not one of"},
+        {"nine issuers",
          "https://a,https://b,https://c,https://d,https://e,https://f,https://g,https://h,https://"
          "i",
          "at most 8"},
@@ -297,33 +352,42 @@ START_TEST(which_extra_issuers_are_accepted)
         struct oidc_options options = oidc;
         SCOPED_BUF why = BUF_INIT;
         ck_assert(options_list_add(&options.extra_issuers, row->items));
-        ck_assert_msg(oidc_extra_parse(&options, &why) == !row->cause, "%s", row->name);
+
+        bool is_accepted = oidc_extra_parse(&options, &why);
+
+        ck_row(is_accepted == (row->cause == NULL));
         assert_cause(row->name, why.data, row->cause);
         oidc_extra_free(&options);
         options_list_clear(&options.extra_issuers);
     }
+}
+END_TEST
 
-    vary(check_extra_issuers, CI GRANT ",http://id/r client-id=\"c\" role-policies=p insecure-http",
-         ROUNDS);
+START_TEST(changed_extra_issuers_are_parsed_safely)
+{
+    check_with_random_changes(check_extra_issuers,
+                              CI_ISSUER VALID_SETTINGS
+                              ",http://id/r client-id=\"c\" role-policies=p insecure-http",
+                              ROUNDS);
 }
 END_TEST
 
 /* Without --oidc-insecure-http, a URL may use plain HTTP only if both it and the issuer are plain
  * HTTP on loopback. */
-START_TEST(when_plain_http_is_allowed)
+START_TEST(plain_http_needs_loopback_or_an_option)
 {
     static const struct {
         char *issuer, *url;
         bool is_allowed;
     } rows[] = {
-        {"http://localhost:1/r", "http://127.0.0.2/keys", true},
-        {"http://[::1]:1", "HTTP://[::1]:1/keys?a", true},
-        {"http://localhost", "https://id/keys", true},
-        {"http://localhost", "http://id/keys", false},
-        {"http://localhost", "http://localhost.example/keys", false},
-        {"http://localhost", "http://127.0.0.1.example/keys", false},
-        {"https://localhost", "http://localhost/keys", false},
-        {"http://id", "http://localhost/keys", false},
+        {.issuer = "http://localhost:1/r", .url = "http://127.0.0.2/keys", .is_allowed = true},
+        {.issuer = "http://[::1]:1", .url = "HTTP://[::1]:1/keys?a", .is_allowed = true},
+        {.issuer = "http://localhost", .url = "https://id/keys", .is_allowed = true},
+        {.issuer = "http://localhost", .url = "http://id/keys", .is_allowed = false},
+        {.issuer = "http://localhost", .url = "http://localhost.example/keys", .is_allowed = false},
+        {.issuer = "http://localhost", .url = "http://127.0.0.1.example/keys", .is_allowed = false},
+        {.issuer = "https://localhost", .url = "http://localhost/keys", .is_allowed = false},
+        {.issuer = "http://id", .url = "http://localhost/keys", .is_allowed = false},
     };
 
     FOR_EACH (row, rows) {
@@ -338,47 +402,51 @@ END_TEST
 
 /* With `other_address`, a token's "iss" may have another scheme and host than the announced issuer,
  * if both have the same path, and that is not empty. Without the option, no row matches. */
-START_TEST(which_other_addresses_name_the_issuer)
+START_TEST(another_address_names_the_issuer_only_if_its_path_is_the_same)
 {
     static const struct {
         const char *announced, *iss;
         bool is_same;
     } rows[] = {
-        {"http://id:1/realms/a", "https://localhost/realms/a", true},
-        {"http://id:1/realms/a", "http://id:1/realms/b", false},
-        {"http://id:1/realms/a", "http://id:1/x/realms/a", false},
-        {"http://id:1/realms/a", "/realms/a", false},
-        {"https://id", "https://other", false},
-        {"https://id/", "https://other/", false},
+        {.announced = "http://id:1/realms/a", .iss = "https://localhost/realms/a", .is_same = true},
+        {.announced = "http://id:1/realms/a", .iss = "http://id:1/realms/b", .is_same = false},
+        {.announced = "http://id:1/realms/a", .iss = "http://id:1/x/realms/a", .is_same = false},
+        {.announced = "http://id:1/realms/a", .iss = "/realms/a", .is_same = false},
+        {.announced = "https://id", .iss = "https://other", .is_same = false},
+        {.announced = "https://id/", .iss = "https://other/", .is_same = false},
     };
 
     FOR_EACH (row, rows) {
         ck_assert(!oidc_options_name_issuer(&oidc, row->announced, row->iss));
-        ck_assert_msg(oidc_options_name_issuer(&(struct oidc_options){.other_address = true},
-                                               row->announced, row->iss) == row->is_same,
-                      "%s", row->iss);
+
+        const struct oidc_options options = {.other_address = true};
+        bool is_same = oidc_options_name_issuer(&options, row->announced, row->iss);
+        ck_assert_msg(is_same == row->is_same, "%s", row->iss);
     }
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {changed_tokens_are_parsed_safely,
+    const TTest *const tests[] = {tokens_that_are_changed_after_encoding_are_parsed_safely,
+                                  tokens_that_are_changed_before_encoding_are_parsed_safely,
                                   a_token_is_valid_only_between_its_times,
                                   changed_key_sets_are_parsed_safely,
                                   changed_discovery_documents_are_parsed_safely,
                                   changed_subjects_are_matched_safely,
                                   changed_session_tokens_are_parsed_safely,
-                                  every_identity_can_be_described,
+                                  no_subject_can_change_the_other_words_of_a_session,
                                   malformed_tokens_are_refused,
-                                  which_keys_verify_a_token,
-                                  which_discovery_documents_are_accepted,
-                                  which_options_are_accepted,
-                                  which_extra_issuers_are_accepted,
-                                  when_plain_http_is_allowed,
-                                  which_other_addresses_name_the_issuer,
+                                  only_a_suitable_key_verifies_a_token,
+                                  an_rsa_key_needs_2048_bits,
+                                  a_discovery_document_needs_the_same_issuer_and_secure_urls,
+                                  invalid_options_are_refused_with_their_cause,
+                                  invalid_extra_issuers_are_refused_with_their_cause,
+                                  changed_extra_issuers_are_parsed_safely,
+                                  plain_http_needs_loopback_or_an_option,
+                                  another_address_names_the_issuer_only_if_its_path_is_the_same,
                                   NULL};
-    Suite *suite = suite_create("oidc");
+    Suite *suite = suite_create("master_oidc");
     suite_case(suite, "oidc", tests);
     return suite_run(suite);
 }

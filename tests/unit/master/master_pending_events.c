@@ -7,22 +7,27 @@
  * refused its key for PENDING_REFUSED_MS, an hour, while it accepted others.
  */
 #include <stdlib.h>
+#include <sys/param.h>
 
 #include "master/webhooks/pending_events.h"
 #include "tests/unit/suite.h"
 
-enum { MINUTE = 60000, KEYS = 24, REFUSED_KEY = 0 };
+enum { SECOND = 1000, MINUTE = 60 * SECOND };
+/* A key is represented by its hash. */
+enum { REFUSED_KEY = 0, GOOD_KEY = 1, OTHER_GOOD_KEY = 2 };
 
 static struct pending_events pending;
-static uint64_t now, added;
+static uint64_t now;   /* The simulated time, in milliseconds. */
+static uint64_t added; /* The number of events so far, which is also the number of the latest. */
 
-static void begin(void)
+static void setup(void)
 {
     pending_events_init(&pending);
-    now = added = 0;
+    now = 0;
+    added = 0;
 }
 
-static void end(void)
+static void teardown(void)
 {
     while (pending.count)
         pending_events_remove(&pending, TAILQ_FIRST(&pending.events));
@@ -38,15 +43,30 @@ static void add(uint64_t key)
     pending_events_add(&pending, event);
 }
 
-/* Sends all that is due to a receiver that refuses only REFUSED_KEY, or everything if it is down.
- * Returns the number of dropped events. */
-static unsigned send_due(bool is_down)
+/* These record a failed POST, and return whether the event is kept for a retry. */
+static bool fail_post(struct pending_event *event)
+{
+    const bool is_busy = false;
+    return pending_events_failed(&pending, event, is_busy, now);
+}
+
+static bool fail_post_with_overload(struct pending_event *event)
+{
+    const bool is_busy = true;
+    return pending_events_failed(&pending, event, is_busy, now);
+}
+
+/* A receiver that is up refuses only the events of REFUSED_KEY. */
+enum receiver { RECEIVER_UP, RECEIVER_DOWN };
+
+/* Sends all events that are due, and returns the number of events that were dropped. */
+static unsigned send_due(enum receiver receiver)
 {
     unsigned dropped = 0;
     for (struct pending_event *event; (event = pending_events_take(&pending, now));) {
-        if (!is_down && event->key_hash != REFUSED_KEY) {
+        if (receiver == RECEIVER_UP && event->key_hash != REFUSED_KEY) {
             pending_events_accepted(&pending, event, now);
-        } else if (!pending_events_failed(&pending, event, false, now)) {
+        } else if (!fail_post(event)) {
             pending_events_remove(&pending, event);
             dropped++;
         }
@@ -57,11 +77,11 @@ static unsigned send_due(bool is_down)
 START_TEST(retries_back_off_from_a_second_to_a_minute)
 {
     static const unsigned seconds[] = {1, 2, 4, 8, 16, 32, 60, 60};
-    add(1);
+    add(GOOD_KEY);
     for (size_t i = 0; i < sizeof seconds / sizeof *seconds; i++) {
         struct pending_event *event = pending_events_take(&pending, now);
         ck_assert_ptr_nonnull(event);
-        ck_assert(pending_events_failed(&pending, event, false, now));
+        ck_assert(fail_post(event));
         now += 1000ULL * seconds[i];
         ck_assert_ptr_null(pending_events_take(&pending, now - 1));
     }
@@ -79,33 +99,34 @@ START_TEST(a_refused_key_is_dropped_after_an_hour_and_delays_no_other)
         add(REFUSED_KEY);
 
     /* The other key's events are delivered while the refused key waits. */
-    for (; !dropped; now += 1000) {
+    for (; !dropped; now += SECOND) {
         ck_assert_uint_eq(pending.count, 5);
         ck_assert_uint_le(now, PENDING_REFUSED_MS + 2 * MINUTE);
-        add(1);
-        dropped = send_due(false);
+        add(GOOD_KEY);
+        dropped = send_due(RECEIVER_UP);
     }
     ck_assert_uint_ge(now, PENDING_REFUSED_MS);
     ck_assert_uint_eq(dropped, 1);
 
     /* The key's later events need only one refusal each, but an outage counts for none. */
     for (int i = 0; i < 10; i++, now += MINUTE)
-        dropped += send_due(true);
+        dropped += send_due(RECEIVER_DOWN);
     ck_assert_uint_eq(dropped, 1);
 
+    /* The other four are dropped once the receiver accepts other events again. */
     for (int i = 0; i < 10; i++, now += MINUTE) {
-        add(1);
-        dropped += send_due(false);
+        add(GOOD_KEY);
+        dropped += send_due(RECEIVER_UP);
     }
     ck_assert_uint_eq(dropped, 5);
 }
 END_TEST
 
-START_TEST(retries_that_hang_leave_room_for_new_events)
+START_TEST(a_new_event_is_sent_while_retries_hang)
 {
     for (uint64_t key = 1; key <= 100; key++)
         add(key);
-    ck_assert_uint_eq(send_due(true), 0);
+    ck_assert_uint_eq(send_due(RECEIVER_DOWN), 0);
     now += MINUTE;
 
     /* Start as many retries as possible, and never end them. A new event is still sent. */
@@ -113,184 +134,250 @@ START_TEST(retries_that_hang_leave_room_for_new_events)
         continue;
     add(101);
     const struct pending_event *event = pending_events_take(&pending, now);
-    ck_assert(event && event->number == added);
+    ck_assert_ptr_nonnull(event);
+    ck_assert_uint_eq(event->number, added);
 }
 END_TEST
 
 START_TEST(an_outage_drops_nothing_even_between_two_successes)
 {
+    /* The receiver refuses one key and accepts another. */
     add(REFUSED_KEY);
-    add(1);
-    ck_assert_uint_eq(send_due(false), 0);
-    add(2);
+    add(GOOD_KEY);
+    ck_assert_uint_eq(send_due(RECEIVER_UP), 0);
+
+    /* It is down for a day. */
+    add(OTHER_GOOD_KEY);
     for (; now < 24ULL * PENDING_REFUSED_MS; now += MINUTE)
-        ck_assert_uint_eq(send_due(true), 0);
+        ck_assert_uint_eq(send_due(RECEIVER_DOWN), 0);
+
+    /* When it returns, the day does not count as a time of refusal. */
     for (int i = 0; i < 3; i++, now += MINUTE)
-        ck_assert_uint_eq(send_due(false), 0);
+        ck_assert_uint_eq(send_due(RECEIVER_UP), 0);
     ck_assert_uint_eq(pending.count, 1); /* Only the event of REFUSED_KEY still waits. */
 }
 END_TEST
 
+/* Drops the event at this position, unless there is none or it is being sent. Returns whether it
+ * has dropped an event. */
+static bool drop_event_at(int position)
+{
+    struct pending_event *event = TAILQ_FIRST(&pending.events);
+    for (int i = 0; event && i < position; i++)
+        event = TAILQ_NEXT(event, entry);
+    if (!event || event->is_sending)
+        return false;
+    pending_events_remove(&pending, event);
+    return true;
+}
+
 /* POSTs end in random order, some fail, and a limit sometimes drops any event. */
 START_TEST(each_key_is_sent_in_order_and_one_event_at_a_time)
 {
+    enum { KEYS = 24, STEPS_WITH_NEW_EVENTS = 100000, BACKLOG_MAX = 200 };
     struct pending_event *sending[KEYS] = {0};
-    uint64_t last[KEYS] = {0}, dropped = 0;
-    size_t most = 0;
+    uint64_t last_accepted[KEYS] = {0};
+    uint64_t dropped = 0;
+    size_t most_at_once = 0;
     unsigned seed = 1;
 
-    for (int step = 0; step < 100000 || pending.count; step++, now += 10) {
+    for (int step = 0; step < STEPS_WITH_NEW_EVENTS || pending.count; step++, now += 10) {
+        /* End the POST of a random key. One in 50 fails. */
         size_t key = (size_t)rand_r(&seed) % KEYS;
         struct pending_event *event = sending[key];
         sending[key] = NULL;
         if (event && rand_r(&seed) % 50 == 0) {
-            ck_assert(pending_events_failed(&pending, event, false, now));
+            ck_assert(fail_post(event));
         } else if (event) {
-            last[key] = event->number;
+            last_accepted[key] = event->number;
             pending_events_accepted(&pending, event, now);
         }
 
-        if (step < 100000 && pending.count < 200)
+        if (step < STEPS_WITH_NEW_EVENTS && pending.count < BACKLOG_MAX)
             add((uint64_t)rand_r(&seed) % KEYS);
 
-        /* In every 50th step, drop a random event. Otherwise, skipping 200 passes the end of the
-         * list. */
-        event = TAILQ_FIRST(&pending.events);
-        for (int skip = step % 50 ? 200 : rand_r(&seed) % 200; event && skip; skip--)
-            event = TAILQ_NEXT(event, entry);
-        if (event && !event->is_sending) {
-            pending_events_remove(&pending, event);
+        if (step % 50 == 0 && drop_event_at(rand_r(&seed) % BACKLOG_MAX))
             dropped++;
-        }
 
+        /* Start every POST that is due. */
         while ((event = pending_events_take(&pending, now))) {
             ck_assert_ptr_null(sending[event->key_hash]);
-            ck_assert_uint_gt(event->number, last[event->key_hash]);
+            ck_assert_uint_gt(event->number, last_accepted[event->key_hash]);
             sending[event->key_hash] = event;
         }
-
-        most = pending.sending > most ? pending.sending : most;
+        most_at_once = MAX(most_at_once, pending.sending);
     }
 
     /* The run has reached the full pace, and every event was delivered or dropped. */
-    ck_assert_uint_eq(most, PACE_MAX);
+    ck_assert_uint_eq(most_at_once, PACE_MAX);
     ck_assert_uint_gt(dropped, 0);
     ck_assert_uint_eq(pending.accepted + dropped, added);
 }
 END_TEST
 
-START_TEST(refused_events_delay_others_only_in_the_largest_window)
+START_TEST(a_full_set_slows_its_retries_and_still_delivers_the_accepted_keys)
 {
-    /* The pending set grows to its limit while the receiver is down. */
+    /* The pending set grows to its limit while the receiver is down. Every other event is
+     * for REFUSED_KEY, and the rest each have a key of their own. */
     for (size_t room; (room = pending_events_room(&pending));) {
-        while (room--)
+        for (size_t i = 0; i < room; i++)
             add(added % 2 ? added : REFUSED_KEY);
         ck_assert_uint_eq(pending_events_room(&pending), 0);
-        send_due(true);
+        send_due(RECEIVER_DOWN);
     }
     ck_assert_uint_eq(pending.count, PENDING_EVENTS_MAX);
 
     /* With so many failing events, a failed retry briefly holds back all other retries. */
     now += MINUTE;
-    ck_assert(pending_events_failed(&pending, pending_events_take(&pending, now), false, now));
+    struct pending_event *retry = pending_events_take(&pending, now);
+    ck_assert(fail_post(retry));
     ck_assert_ptr_null(pending_events_take(&pending, now));
 
     /* When the receiver returns, it accepts the events of all other keys. */
-    now += 1000;
-    send_due(false);
+    now += SECOND;
+    send_due(RECEIVER_UP);
     ck_assert_uint_eq(pending.accepted, PENDING_EVENTS_MAX / 2);
 }
 END_TEST
 
+struct drain {
+    size_t workers;          /* How many POSTs the receiver handles at once. */
+    uint64_t post_ms;        /* How long a worker needs for one POST. */
+    uint64_t within_seconds; /* The backlog must be gone by then. */
+    size_t max_repeats;      /* How many POSTs may be sent in addition to one per event. */
+};
+
 /* Sends a backlog of 150 events to a receiver that works through its POSTs in order, including
- * those that have timed out. Each of its `workers` needs `each_ms` for a POST. The backlog must be
- * gone within `seconds`, with at most `repeats` extra POSTs. The pace carries over to the next
- * call, unless begin() resets it. */
-static void expect_drain(size_t workers, uint64_t each_ms, uint64_t seconds, size_t repeats)
+ * those that have timed out. */
+static void expect_drain(struct drain drain)
 {
     enum { EVENTS = 150 };
-    struct pending_event *sending[EVENTS] = {0};
-    uint64_t free_ms[PACE_MAX] = {0}, done_ms[EVENTS] = {0}, until = now + 1000 * seconds;
-    size_t posts = 0;
     for (uint64_t key = 0; key < EVENTS; key++)
         add(key);
-    for (; pending.count && now <= until; now += 100) {
+    struct pending_event *sending[EVENTS] = {0};
+    uint64_t response_ms[EVENTS] = {0};
+    uint64_t busy_until_ms[PACE_MAX] = {0};
+    size_t posts = 0;
+
+    const uint64_t deadline = now + SECOND * drain.within_seconds;
+    for (; pending.count && now <= deadline; now += 100) {
+        /* End the POSTs that have timed out or have their response. */
         for (size_t key = 0; key < EVENTS; key++) {
-            if (sending[key] && now - sending[key]->post.began_ms >= PACE_TIMEOUT_MS)
-                ck_assert(pending_events_failed(&pending, sending[key], false, now));
-            else if (sending[key] && now >= done_ms[key])
-                pending_events_accepted(&pending, sending[key], now);
-            else
+            struct pending_event *event = sending[key];
+            if (!event)
                 continue;
-            sending[key] = NULL;
+            if (now - event->post.began_ms >= PACE_TIMEOUT_MS) {
+                ck_assert(fail_post(event));
+                sending[key] = NULL;
+            } else if (now >= response_ms[key]) {
+                pending_events_accepted(&pending, event, now);
+                sending[key] = NULL;
+            }
         }
+
+        /* The workers get the new POSTs in turn. */
         for (struct pending_event *event; (event = pending_events_take(&pending, now));) {
-            uint64_t *worker = &free_ms[posts++ % workers];
-            done_ms[event->key_hash] = *worker = (*worker > now ? *worker : now) + each_ms;
+            size_t worker = posts % drain.workers;
+            busy_until_ms[worker] = MAX(busy_until_ms[worker], now) + drain.post_ms;
+            response_ms[event->key_hash] = busy_until_ms[worker];
             sending[event->key_hash] = event;
+            posts++;
         }
     }
-    ck_assert_msg(!pending.count && posts <= EVENTS + repeats,
-                  "%zu workers, %d ms: %zu are left after %zu POSTs", workers, (int)each_ms,
-                  pending.count, posts);
+
+    ck_assert_msg(pending.count == 0, "%zu workers, %d ms: %zu events are left", drain.workers,
+                  (int)drain.post_ms, pending.count);
+    ck_assert_uint_le(posts, EVENTS + drain.max_repeats);
 }
 
-START_TEST(a_slow_receiver_is_kept_busy_with_few_repeats)
+/* The pace carries over from each backlog to the next. */
+START_TEST(the_pace_follows_a_receiver_that_becomes_fast_and_then_slow_again)
 {
-    expect_drain(1, 1000, 150, 0);
-    expect_drain(PACE_MAX, 100, 2, 0);
-    expect_drain(1, 1000, 175, 20); /* It has suddenly become slow. */
-    begin();
-    expect_drain(1, 3000, 480, 8);
-    begin();
-    expect_drain(1, 6000, 1020, 20);
-    begin();
-    expect_drain(4, 3000, 120, 0);
-    begin();
-    expect_drain(PACE_MAX, 8000, 130, 0);
+    expect_drain(
+        (struct drain){.workers = 1, .post_ms = 1000, .within_seconds = 150, .max_repeats = 0});
+    expect_drain(
+        (struct drain){.workers = PACE_MAX, .post_ms = 100, .within_seconds = 2, .max_repeats = 0});
+    expect_drain(
+        (struct drain){.workers = 1, .post_ms = 1000, .within_seconds = 175, .max_repeats = 20});
+}
+END_TEST
+
+START_TEST(one_slow_worker_is_kept_busy_with_few_repeats)
+{
+    expect_drain(
+        (struct drain){.workers = 1, .post_ms = 3000, .within_seconds = 480, .max_repeats = 8});
+}
+END_TEST
+
+START_TEST(one_very_slow_worker_is_kept_busy_with_few_repeats)
+{
+    expect_drain(
+        (struct drain){.workers = 1, .post_ms = 6000, .within_seconds = 1020, .max_repeats = 20});
+}
+END_TEST
+
+START_TEST(four_slow_workers_are_kept_busy_without_repeats)
+{
+    expect_drain(
+        (struct drain){.workers = 4, .post_ms = 3000, .within_seconds = 120, .max_repeats = 0});
+}
+END_TEST
+
+START_TEST(many_very_slow_workers_are_kept_busy_without_repeats)
+{
+    expect_drain((struct drain){
+        .workers = PACE_MAX, .post_ms = 8000, .within_seconds = 130, .max_repeats = 0});
 }
 END_TEST
 
 START_TEST(only_overload_lowers_the_pace)
 {
     struct pace *pace = &pending.pace;
+    const bool is_busy = true;
 
-    /* Failures that are no sign of overload leave the limit alone: the first is quick, and the
-     * second times out although a later POST was quick. That success raises the limit by one. A
-     * pace_post has the start time and the number of POSTs in progress. */
-    pace_failed(pace, (struct pace_post){0, 1}, false, 10);
-    pace_accepted(pace, (struct pace_post){20, 2}, 30);
-    pace_failed(pace, (struct pace_post){10, 1}, false, 10 + PACE_TIMEOUT_MS);
+    /* A quick failure is no sign of overload. Neither is a timeout if a later POST was quick. That
+     * success raises the limit by one. */
+    const struct pace_post fails_quickly = {.began_ms = 0, .sending = 1};
+    const struct pace_post times_out = {.began_ms = 10, .sending = 1};
+    const struct pace_post succeeds = {.began_ms = 20, .sending = 2};
+    pace_failed(pace, fails_quickly, !is_busy, fails_quickly.began_ms + 10);
+    pace_accepted(pace, succeeds, succeeds.began_ms + 10);
+    pace_failed(pace, times_out, !is_busy, times_out.began_ms + PACE_TIMEOUT_MS);
     ck_assert_uint_eq(pace->limit, PACE_FIRST + 1);
 
     /* An event that meets overload again and again halves the limit only once, from 5 to 3. */
-    add(1);
+    add(GOOD_KEY);
     for (int i = 0; i < 5; i++) {
         now += MINUTE;
-        ck_assert(pending_events_failed(&pending, pending_events_take(&pending, now), true, now));
+        struct pending_event *event = pending_events_take(&pending, now);
+        ck_assert(fail_post_with_overload(event));
         ck_assert_uint_eq(pace->limit, 3);
     }
 
     /* Repeated overload of other requests lowers it to 1. */
     for (int i = 0; i < 5; i++)
-        pace_failed(pace, (struct pace_post){MINUTE, 1}, true, MINUTE);
+        pace_failed(pace, (struct pace_post){.began_ms = MINUTE, .sending = 1}, is_busy, MINUTE);
     ck_assert_uint_eq(pace->limit, 1);
 }
 END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("webhook window");
+    Suite *suite = suite_create("master_pending_events");
     TCase *tcase = suite_case(
         suite, "window",
         (const TTest *const[]){retries_back_off_from_a_second_to_a_minute,
                                a_refused_key_is_dropped_after_an_hour_and_delays_no_other,
-                               retries_that_hang_leave_room_for_new_events,
+                               a_new_event_is_sent_while_retries_hang,
                                an_outage_drops_nothing_even_between_two_successes,
                                each_key_is_sent_in_order_and_one_event_at_a_time,
-                               refused_events_delay_others_only_in_the_largest_window,
-                               a_slow_receiver_is_kept_busy_with_few_repeats,
+                               a_full_set_slows_its_retries_and_still_delivers_the_accepted_keys,
+                               the_pace_follows_a_receiver_that_becomes_fast_and_then_slow_again,
+                               one_slow_worker_is_kept_busy_with_few_repeats,
+                               one_very_slow_worker_is_kept_busy_with_few_repeats,
+                               four_slow_workers_are_kept_busy_without_repeats,
+                               many_very_slow_workers_are_kept_busy_without_repeats,
                                only_overload_lowers_the_pace, NULL});
-    tcase_add_checked_fixture(tcase, begin, end);
+    tcase_add_checked_fixture(tcase, setup, teardown);
     return suite_run(suite);
 }

@@ -9,6 +9,9 @@
  * A key is *crowded* if it spans too few zones, and *doubtful* if a file was lost or corrupted on a
  * working disk. After a disk is replaced, a *sweep* flags its keys as *suspect*. The loop tests run
  * with a LARGE table and with a MEDIUM one.
+ *
+ * The fixture has five volumes with four disks each, all up. Volumes 0 and 1 are in zone "a" and
+ * were swept at SWEPT_MS. Volumes 2 and 3 are in zone "b", and volume 4 is alone in zone "c".
  */
 #include "master/repair/census/replica_sets.h"
 
@@ -19,11 +22,14 @@
 #include "common/format/objects/record.h"
 #include "master/repair/census/replica_counts.h"
 #include "master/volumes/volumes.h"
+#include "tests/unit/rows.h"
 #include "tests/unit/suite.h"
 
 enum { VOLUMES = 5, DISKS = 4, REPLICAS = 3, KEYS = 2000, SWEPT_MS = 1000 };
 /* Table sizes that hold every set, only the merged sets, and not even those. */
 enum { LARGE = 1 << 20, MEDIUM = 12000, SMALL = 100 };
+static const size_t table_sizes[] = {LARGE, MEDIUM};
+enum { LOST_AFTER_MS = 600000 }; /* A volume that is down for so long counts as lost. */
 
 static struct volumes *volumes;
 static struct replica_sets *sets;
@@ -32,8 +38,10 @@ static char names[VOLUMES][16], locations[VOLUMES][DISKS][32];
 static bool has_fragments; /* Most keys are coded, and a few have a fragment twice, or two forms. */
 static bool shares_disks;  /* Disk N of every volume is the same file system. */
 
-/* Reports that a volume is up, and that the disks in the bit mask `down` are not. */
-static void report_up(size_t volume, unsigned down)
+enum { NO_DISK = DISKS };
+
+/* Reports that a volume is up, and so are all its disks except `down_disk`. */
+static void report_disk_down(size_t volume, unsigned down_disk)
 {
     struct volume_report report = {.address = names[volume],
                                    .responded = true,
@@ -43,11 +51,16 @@ static void report_up(size_t volume, unsigned down)
                                    .subvolume_count = DISKS};
     ck_assert_ptr_nonnull(report.subvolumes);
     for (unsigned i = 0; i < DISKS; i++) {
-        report.subvolumes[i].state = down >> i & 1 ? VOLUME_DOWN : VOLUME_UP;
+        report.subvolumes[i].state = i == down_disk ? VOLUME_DOWN : VOLUME_UP;
         report.subvolumes[i].device = 1 + i + (shares_disks ? 0 : volume * DISKS);
         (void)snprintf(report.subvolumes[i].name, sizeof report.subvolumes[i].name, "sv%02X", i);
     }
     (void)volumes_checked(volumes, volume, &report);
+}
+
+static void report_up(size_t volume)
+{
+    report_disk_down(volume, NO_DISK);
 }
 
 /* A volume is down after it has missed two health checks. */
@@ -68,65 +81,111 @@ static void set_facts(size_t volume, const char *zone, struct disk_facts whole)
     ck_assert_int_eq(volumes_set(volumes, names[volume], &facts), ST_OK);
 }
 
-/* Makes the next key of a seeded series. `oddity` makes a few keys special: 0 lacks a replica, 1
- * has two on one volume, 2 has a corrupt one, and 3 and 4 became suspect before and after the
- * sweep. With fragments of the code 2+1, 5 also has a replica, and 6 has a fragment twice. */
+static void move_to_zone(size_t volume, const char *zone)
+{
+    set_facts(volume, zone, (struct disk_facts){0});
+}
+
+/* Each key draws one of 100 variants, and all but these are ordinary. */
+enum {
+    LACKS_A_FILE,
+    TWO_FILES_ON_ONE_VOLUME,
+    HAS_A_CORRUPT_FILE,
+    SUSPECT_BEFORE_SWEEP,
+    SUSPECT_AFTER_SWEEP,
+    /* The remaining variants matter only with `has_fragments`. */
+    HAS_A_REPLICA_TOO,
+    HAS_A_FRAGMENT_TWICE,
+    FIRST_UNCODED = 90,
+    VARIANTS = 100
+};
+
+/* Says whether a key's file is a replica, or which fragment of the code 2+1 it is. */
+static struct label label_of(int variant, size_t file)
+{
+    if (!has_fragments || variant >= FIRST_UNCODED)
+        return REPLICA_LABEL;
+    if (variant == HAS_A_REPLICA_TOO && file == 0)
+        return REPLICA_LABEL;
+    size_t different_fragments = variant == HAS_A_FRAGMENT_TWICE ? 2 : 3;
+    size_t number = 1 + (file + (size_t)variant) % different_fragments;
+    return (struct label){.code = {.data = 2, .parity = 1}, .number = (uint8_t)number};
+}
+
+/* Makes the next key of a seeded series. `view` gets its files, and `work` its need for repair. */
 static enum key_kind make_key(unsigned *seed, struct record_view *view, struct record *work)
 {
-    int oddity = rand_r(seed) % 100;
+    int variant = rand_r(seed) % VARIANTS;
     int volume = rand_r(seed) % VOLUMES;
-    view->location_count = oddity == 0 ? REPLICAS - 1 : REPLICAS;
+    view->location_count = variant == LACKS_A_FILE ? REPLICAS - 1 : REPLICAS;
     for (size_t i = 0; i < view->location_count; i++) {
         view->locations[i] = locations[volume][rand_r(seed) % DISKS];
-        view->labels[i] = REPLICA_LABEL;
-        if (has_fragments && oddity < 90 && (oddity != 5 || i))
-            view->labels[i] =
-                (struct label){{2, 1}, (uint8_t)(1 + (i + (size_t)oddity) % (oddity == 6 ? 2 : 3))};
-        volume = (volume + (oddity == 1 && i == 0 ? 0 : 1 + rand_r(seed) % 2)) % VOLUMES;
+        view->labels[i] = label_of(variant, i);
+        bool stays_on_volume = variant == TWO_FILES_ON_ONE_VOLUME && i == 0;
+        if (!stays_on_volume)
+            volume = (volume + 1 + rand_r(seed) % 2) % VOLUMES;
     }
-    *work = (struct record){.bad.corrupt = oddity == 2 ? 2 : 0,
-                            .suspect = oddity == 3 || oddity == 4,
-                            .since = oddity == 3 ? SWEPT_MS - 1 : SWEPT_MS + 1};
-    return rand_r(seed) % 10 ? KEYS_OF_CLIENTS : KEYS_INTERNAL;
+
+    *work = (struct record){.since = SWEPT_MS + 1};
+    if (variant == HAS_A_CORRUPT_FILE)
+        work->bad.corrupt = 1U << 1; /* The second file. */
+    if (variant == SUSPECT_BEFORE_SWEEP || variant == SUSPECT_AFTER_SWEEP)
+        work->suspect = true;
+    if (variant == SUSPECT_BEFORE_SWEEP)
+        work->since = SWEPT_MS - 1;
+
+    bool is_internal = rand_r(seed) % 10 == 0;
+    return is_internal ? KEYS_INTERNAL : KEYS_OF_CLIENTS;
 }
 
 /* Makes the same keys again, counts each by itself, and compares the sums with `counts`. */
 static void assert_counts_are_right(void)
 {
-    struct census_count right[KEY_KINDS] = {0};
+    struct census_count expected[KEY_KINDS] = {0};
     unsigned seed = 1;
     for (int n = 0; n < KEYS; n++) {
         struct record_view view;
         struct record work;
-        struct census_count *count = &right[make_key(&seed, &view, &work)];
+        enum key_kind kind = make_key(&seed, &view, &work);
         struct object_count found = count_object(volumes, FILES_OF(&view), &work, REPLICAS);
-        count->weakest =
-            count->keys++ ? redundancy_min(count->weakest, found.redundancy) : found.redundancy;
-        count->replicas[found.available] += !found.code.data || !found.available;
-        count->coded += found.code.data != 0;
-        count->coded_below += found.code.data && found.available && found.lacking;
+        bool is_coded = found.code.data != 0;
+
+        struct census_count *count = &expected[kind];
+        if (count->keys == 0)
+            count->weakest = found.redundancy;
+        else
+            count->weakest = redundancy_min(count->weakest, found.redundancy);
+        count->keys++;
+        /* `replicas[N]` counts the keys with N available replicas. A coded key appears there
+         * only if it is unavailable. */
+        if (!is_coded || !found.available)
+            count->replicas[found.available]++;
+        if (is_coded)
+            count->coded++;
+        if (is_coded && found.available && found.lacking)
+            count->coded_below++;
         count->doubtful += found.doubtful;
         count->crowded += found.crowded;
     }
     for (size_t kind = 0; kind < KEY_KINDS; kind++) {
-        ck_assert_uint_eq(counts[kind].keys, right[kind].keys);
-        ck_assert_uint_eq(counts[kind].doubtful, right[kind].doubtful);
-        ck_assert_uint_eq(counts[kind].crowded, right[kind].crowded);
-        ck_assert_uint_eq(counts[kind].coded, right[kind].coded);
-        ck_assert_uint_eq(counts[kind].coded_below, right[kind].coded_below);
-        ck_assert_mem_eq(counts[kind].replicas, right[kind].replicas, sizeof right->replicas);
-        ck_assert_mem_eq(&counts[kind].weakest, &right[kind].weakest, sizeof right->weakest);
+        ck_assert_uint_eq(counts[kind].keys, expected[kind].keys);
+        ck_assert_uint_eq(counts[kind].doubtful, expected[kind].doubtful);
+        ck_assert_uint_eq(counts[kind].crowded, expected[kind].crowded);
+        ck_assert_uint_eq(counts[kind].coded, expected[kind].coded);
+        ck_assert_uint_eq(counts[kind].coded_below, expected[kind].coded_below);
+        ck_assert_mem_eq(counts[kind].replicas, expected[kind].replicas, sizeof expected->replicas);
+        ck_assert_mem_eq(&counts[kind].weakest, &expected[kind].weakest, sizeof expected->weakest);
     }
 }
 
-static void assert_updates(void)
+static void update_and_check_counts(void)
 {
     ck_assert(replica_sets_update(sets, counts));
     assert_counts_are_right();
 }
 
 /* Counts all keys into a new table of this size, and checks the counts. */
-static void count_keys(size_t max_bytes)
+static void count_and_check_keys(size_t max_bytes)
 {
     unsigned seed = 1;
     replica_sets_free(sets);
@@ -145,14 +204,15 @@ static void count_keys(size_t max_bytes)
 static void setup(void)
 {
     static const char *const zones[VOLUMES] = {"a", "a", "b", "b", "c"};
-    shares_disks = has_fragments = false;
-    volumes = volumes_new(DISKS, 600000);
+    shares_disks = false;
+    has_fragments = false;
+    volumes = volumes_new(DISKS, LOST_AFTER_MS);
     for (size_t i = 0; i < VOLUMES; i++) {
         (void)snprintf(names[i], sizeof names[i], "node%zu:1", i);
         for (unsigned n = 0; n < DISKS; n++)
             (void)snprintf(locations[i][n], sizeof locations[i][n], "node%zu:1/sv%02X", i, n);
         set_facts(i, zones[i], (struct disk_facts){.swept_ms = i < 2 ? SWEPT_MS : 0});
-        report_up(i, 0);
+        report_up(i);
     }
 }
 
@@ -166,36 +226,39 @@ static void teardown(void)
 START_TEST(counts_follow_volumes_that_fail_and_return)
 {
     report_down(4);
-    report_up(2, 1);
-    count_keys(_i ? MEDIUM : LARGE);
+    report_disk_down(2, 0);
+    count_and_check_keys(table_sizes[_i]);
 
-    report_up(4, 0);
-    assert_updates();
+    report_up(4);
+    update_and_check_counts();
 
     /* Once every volume is down, no key has a replica. */
     for (size_t i = 0; i < VOLUMES; i++) {
         report_down(i);
-        assert_updates();
+        update_and_check_counts();
     }
     ck_assert_uint_eq(counts[KEYS_OF_CLIENTS].replicas[0] + counts[KEYS_INTERNAL].replicas[0],
                       KEYS);
 
-    report_up(1, 0);
-    assert_updates();
+    report_up(1);
+    update_and_check_counts();
 }
 END_TEST
 
 START_TEST(coded_keys_follow_the_volumes)
 {
     has_fragments = true;
-    count_keys(_i ? MEDIUM : LARGE);
+    count_and_check_keys(table_sizes[_i]);
     ck_assert_uint_gt(counts[KEYS_OF_CLIENTS].coded, KEYS / 2);
     ck_assert_uint_gt(counts[KEYS_OF_CLIENTS].crowded, KEYS / 4);
-    set_facts(4, "b", (struct disk_facts){0});
-    assert_updates();
+
+    move_to_zone(4, "b");
+    update_and_check_counts();
+
+    /* With only volume 0 left, most keys are unavailable. */
     for (size_t i = 1; i < VOLUMES; i++) {
         report_down(i);
-        assert_updates();
+        update_and_check_counts();
     }
     ck_assert_uint_gt(counts[KEYS_OF_CLIENTS].replicas[0], KEYS * 3 / 4);
 }
@@ -203,20 +266,22 @@ END_TEST
 
 START_TEST(counts_follow_a_change_of_zones)
 {
-    count_keys(_i ? MEDIUM : LARGE);
+    count_and_check_keys(table_sizes[_i]);
     ck_assert_uint_gt(counts[KEYS_OF_CLIENTS].crowded, 0);
-    set_facts(4, "b", (struct disk_facts){0});
-    assert_updates();
-    set_facts(4, "", (struct disk_facts){0});
-    assert_updates();
+
+    move_to_zone(4, "b");
+    update_and_check_counts();
+
+    move_to_zone(4, "");
+    update_and_check_counts();
 }
 END_TEST
 
 START_TEST(counts_follow_a_replaced_disk_until_its_sweep_ends)
 {
-    count_keys(_i ? MEDIUM : LARGE);
+    count_and_check_keys(table_sizes[_i]);
     set_facts(4, "c", (struct disk_facts){.unswept = true});
-    assert_updates();
+    update_and_check_counts();
     ck_assert_uint_gt(counts[KEYS_OF_CLIENTS].doubtful, KEYS / 3);
 
     /* The table cannot know which keys the sweep has flagged. */
@@ -225,32 +290,38 @@ START_TEST(counts_follow_a_replaced_disk_until_its_sweep_ends)
 }
 END_TEST
 
-START_TEST(counts_follow_one_disk_only_if_disks_are_not_merged)
+START_TEST(counts_follow_a_single_disk_in_a_large_table)
 {
-    count_keys(LARGE);
-    report_up(3, 2);
-    assert_updates();
-    report_up(3, 0);
-    count_keys(MEDIUM);
-    report_up(3, 2);
+    count_and_check_keys(LARGE);
+    report_disk_down(3, 1);
+    update_and_check_counts();
+}
+END_TEST
+
+START_TEST(a_table_with_merged_disks_needs_a_recount_if_a_single_disk_fails)
+{
+    count_and_check_keys(MEDIUM);
+    report_disk_down(3, 1);
     ck_assert(!replica_sets_update(sets, counts));
 }
 END_TEST
 
 START_TEST(disks_that_volumes_share_are_not_merged)
 {
-    count_keys(MEDIUM);
+    count_and_check_keys(MEDIUM);
     shares_disks = true;
     for (size_t i = 0; i < VOLUMES; i++)
-        report_up(i, 0);
+        report_up(i);
+
+    /* The merged table is useless now, but a new count of the same size is right. */
     ck_assert(!replica_sets_update(sets, counts));
-    count_keys(MEDIUM);
+    count_and_check_keys(MEDIUM);
 }
 END_TEST
 
-START_TEST(keys_that_do_not_fit_are_counted)
+START_TEST(keys_that_do_not_fit_are_counted_but_need_a_recount_after_a_change)
 {
-    count_keys(SMALL);
+    count_and_check_keys(SMALL);
     report_down(0);
     ck_assert(!replica_sets_update(sets, counts));
 }
@@ -262,13 +333,17 @@ int main(void)
     log_set_level(LOG_ERROR);
     TCase *tcase =
         suite_case(suite, "sets",
-                   (const TTest *const[]){counts_follow_one_disk_only_if_disks_are_not_merged,
-                                          disks_that_volumes_share_are_not_merged,
-                                          keys_that_do_not_fit_are_counted, NULL});
-    tcase_add_loop_test(tcase, counts_follow_volumes_that_fail_and_return, 0, 2);
-    tcase_add_loop_test(tcase, coded_keys_follow_the_volumes, 0, 2);
-    tcase_add_loop_test(tcase, counts_follow_a_change_of_zones, 0, 2);
-    tcase_add_loop_test(tcase, counts_follow_a_replaced_disk_until_its_sweep_ends, 0, 2);
+                   (const TTest *const[]){
+                       counts_follow_a_single_disk_in_a_large_table,
+                       a_table_with_merged_disks_needs_a_recount_if_a_single_disk_fails,
+                       disks_that_volumes_share_are_not_merged,
+                       keys_that_do_not_fit_are_counted_but_need_a_recount_after_a_change, NULL});
+    tcase_add_loop_test(tcase, counts_follow_volumes_that_fail_and_return, 0,
+                        ROW_COUNT(table_sizes));
+    tcase_add_loop_test(tcase, coded_keys_follow_the_volumes, 0, ROW_COUNT(table_sizes));
+    tcase_add_loop_test(tcase, counts_follow_a_change_of_zones, 0, ROW_COUNT(table_sizes));
+    tcase_add_loop_test(tcase, counts_follow_a_replaced_disk_until_its_sweep_ends, 0,
+                        ROW_COUNT(table_sizes));
     tcase_add_checked_fixture(tcase, setup, teardown);
     return suite_run(suite);
 }

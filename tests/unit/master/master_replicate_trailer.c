@@ -3,7 +3,7 @@
  *
  * The write `rep` sends the object `big` to the first three of five candidate volumes, through a
  * ring buffer of WINDOW bytes. The *hasher* is a job on a thread pool, which runs only when the
- * test calls hash(). The *trailer* follows the object in the request's body.
+ * test calls run_hasher(). The *trailer* follows the object in the request's body.
  *
  * From replicate_fixture.h: takes_all() lets a volume read what is ready, and returns the number of
  * bytes. stores() lets it respond with success and an MD5. check_results() has a letter for each
@@ -20,9 +20,9 @@ enum { LENGTH = BIG - 1000 }; /* The last slice and the last block are short. */
 /* Bytes are sent once BATCH of them have gathered, or after BATCH_WAIT_MS. */
 enum { BATCH = 255 * 1024, BATCH_WAIT_MS = 250 };
 
-static struct trailer expected;
+static struct trailer expected; /* The MD5 and the digest of the object. */
 
-static void set_up(void)
+static void setup_with_hasher(void)
 {
     static char pool; /* The fake pool never uses its address. */
     unsigned char md5[MD5_SIZE];
@@ -41,7 +41,7 @@ static void set_up(void)
 }
 
 /* Runs the waiting job, if any, and delivers its messages in the order in which they are posted. */
-static void hash(void)
+static void run_hasher(void)
 {
     struct pool_job *job = fake_pool.job;
     if (!job)
@@ -63,13 +63,14 @@ static void let_all_volumes_read(void)
 static void supply(size_t end)
 {
     for (size_t given = 0; given < end; let_all_volumes_read()) {
-        hash();
+        run_hasher();
         given += replicate_data(rep, big + given, end - given);
     }
 }
 
 static const struct trailer_row {
-    bool expects_md5, hashes_early;
+    bool expects_md5; /* The client has announced the MD5. */
+    bool hashes_early;
 } trailer_rows[] = {
     {.expects_md5 = false, .hashes_early = false},
     {.expects_md5 = true, .hashes_early = false},
@@ -83,12 +84,13 @@ START_TEST(the_trailer_follows_the_hashed_object)
     spec.expected_md5 = row->expects_md5 ? expected.md5 : NULL;
     start();
     supply(LENGTH);
+    /* The hasher may finish before the caller ends the write. */
     if (row->hashes_early)
-        hash(); /* The hasher finishes before the caller does. */
+        run_hasher();
     let_all_volumes_read();
     ck_assert_uint_eq(call_to("v1:1")->got_len, LENGTH);
     replicate_end(rep);
-    hash();
+    run_hasher();
 
     /* Each volume gets the object, followed by a trailer with its MD5 and digest. */
     for (int i = 0; i < 3; i++) {
@@ -119,11 +121,16 @@ START_TEST(bytes_stay_in_the_ring_until_they_are_hashed)
     ck_assert_uint_eq(replicate_data(rep, big, LENGTH), WINDOW);
     time_passes(BATCH_WAIT_MS);
     let_all_volumes_read();
+
+    /* The volumes have read the bytes, but the ring accepts no more. */
     ck_assert_uint_eq(replicate_data(rep, big + WINDOW, 1), 0);
     time_passes(200000); /* The volumes are not blamed for the wait. */
-    ck_assert_uint_eq(rooms + ends, 0);
-    hash();
+    ck_assert_uint_eq(rooms, 0);
+    ck_assert_uint_eq(ends, 0);
+
+    run_hasher();
     loop_turns();
+
     ck_assert_uint_eq(rooms, 1);
 }
 END_TEST
@@ -133,46 +140,93 @@ START_TEST(bytes_are_sent_in_batches_or_after_a_wait)
     start();
     ck_assert_uint_eq(replicate_data(rep, big, BATCH - 1), BATCH - 1);
     ck_assert_uint_eq(takes_all("v1:1"), 0);
-    ck_assert_uint_eq(replicate_data(rep, big + BATCH - 1, 11), 11);
+
+    /* One more byte completes the batch, and the surplus waits. */
+    enum { SURPLUS = 10 };
+    ck_assert_uint_eq(replicate_data(rep, big + BATCH - 1, 1 + SURPLUS), 1 + SURPLUS);
     ck_assert_uint_eq(takes_all("v1:1"), BATCH);
     time_passes(BATCH_WAIT_MS);
-    ck_assert_uint_eq(takes_all("v1:1"), 10);
+    ck_assert_uint_eq(takes_all("v1:1"), SURPLUS);
 }
 END_TEST
 
-/* In the first run the client has announced another MD5, and in the second the last byte is
- * missing. */
-START_TEST(a_wrong_or_short_object_gets_no_trailer)
+/* Supplies so many bytes, ends the write, and lets the volumes read all that they get. */
+static void write_and_end(size_t length)
 {
-    size_t given = _i ? LENGTH - 1 : LENGTH;
-    spec.expected_md5 = _i ? NULL : OTHER_MD5;
     start();
-    supply(given);
+    supply(length);
     time_passes(BATCH_WAIT_MS);
     replicate_end(rep);
-    hash();
+    run_hasher();
     let_all_volumes_read();
-    ck_assert_uint_eq(call_to("v1:1")->got_len, given);
-    ck_ended(_i ? ST_PEER : ST_DIGEST);
+}
+
+START_TEST(an_object_that_differs_from_its_announced_md5_gets_no_trailer)
+{
+    spec.expected_md5 = OTHER_MD5;
+
+    write_and_end(LENGTH);
+
+    ck_assert_uint_eq(call_to("v1:1")->got_len, LENGTH);
+    ck_ended(ST_DIGEST);
 }
 END_TEST
 
-START_TEST(a_volume_must_confirm_the_md5)
+START_TEST(an_object_that_lacks_its_last_byte_gets_no_trailer)
+{
+    spec.expected_md5 = NULL;
+
+    write_and_end(LENGTH - 1);
+
+    ck_assert_uint_eq(call_to("v1:1")->got_len, LENGTH - 1);
+    ck_ended(ST_PEER);
+}
+END_TEST
+
+static void send_object_and_trailer(void)
 {
     start();
     supply(LENGTH);
     replicate_end(rep);
-    hash();
+    run_hasher();
     let_all_volumes_read();
+}
 
-    /* A replica fails if its volume reports no MD5, another MD5, or a mismatch. */
-    if (_i == 2)
-        call_ends(call_to("v1:1"), ST_OK, 422);
-    else
-        stores("v1:1", _i ? OTHER_MD5 : NULL);
+START_TEST(a_replica_fails_if_its_volume_reports_no_md5)
+{
+    send_object_and_trailer();
 
+    stores("v1:1", NULL);
     stores("v2:1", expected.md5);
     stores("v3:1", expected.md5);
+
+    ck_ended(ST_OK);
+    check_results("FSSUU");
+}
+END_TEST
+
+START_TEST(a_replica_fails_if_its_volume_reports_another_md5)
+{
+    send_object_and_trailer();
+
+    stores("v1:1", OTHER_MD5);
+    stores("v2:1", expected.md5);
+    stores("v3:1", expected.md5);
+
+    ck_ended(ST_OK);
+    check_results("FSSUU");
+}
+END_TEST
+
+START_TEST(a_replica_fails_if_its_volume_reports_a_mismatch)
+{
+    send_object_and_trailer();
+
+    const int unprocessable_content = 422;
+    call_ends(call_to("v1:1"), ST_OK, unprocessable_content);
+    stores("v2:1", expected.md5);
+    stores("v3:1", expected.md5);
+
     ck_ended(ST_OK);
     check_results("FSSUU");
 }
@@ -194,9 +248,12 @@ START_TEST(a_job_may_outlive_its_write)
     replicate_free(rep);
     rep = NULL;
     ck_assert_ptr_nonnull(fake_pool.job);
-    hash();
+
+    run_hasher();
     loop_turns();
-    ck_assert_uint_eq(rooms + ends, 0);
+
+    ck_assert_uint_eq(rooms, 0);
+    ck_assert_uint_eq(ends, 0);
 }
 END_TEST
 
@@ -204,24 +261,30 @@ START_TEST(every_flipped_bit_of_a_trailer_is_detected)
 {
     char bytes[TRAILER_SIZE];
     struct trailer trailer;
-    for (unsigned bit = 0; bit < 8 * TRAILER_SIZE; bit++) {
-        trailer_format(&expected, bytes);
-        bytes[bit / 8] = (char)(bytes[bit / 8] ^ 1 << bit % 8);
-        ck_assert(!trailer_parse(&trailer, bytes));
+    for (size_t byte = 0; byte < TRAILER_SIZE; byte++) {
+        for (unsigned bit = 0; bit < 8; bit++) {
+            trailer_format(&expected, bytes);
+            bytes[byte] = (char)(bytes[byte] ^ (1 << bit));
+            ck_assert(!trailer_parse(&trailer, bytes));
+        }
     }
 }
 END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{the_trailer_follows_the_hashed_object, ROW_COUNT(trailer_rows)},
-                                   {bytes_stay_in_the_ring_until_they_are_hashed, 1},
-                                   {bytes_are_sent_in_batches_or_after_a_wait, 1},
-                                   {a_wrong_or_short_object_gets_no_trailer, 2},
-                                   {a_volume_must_confirm_the_md5, 3},
-                                   {one_old_candidate_prevents_trailers, 1},
-                                   {a_job_may_outlive_its_write, 1},
-                                   {every_flipped_bit_of_a_trailer_is_detected, 1},
-                                   {NULL, 0}};
-    return play_all("master_replicate_trailer", tests, set_up, teardown);
+    const struct played tests[] = {
+        {the_trailer_follows_the_hashed_object, ROW_COUNT(trailer_rows)},
+        {bytes_stay_in_the_ring_until_they_are_hashed, 1},
+        {bytes_are_sent_in_batches_or_after_a_wait, 1},
+        {an_object_that_differs_from_its_announced_md5_gets_no_trailer, 1},
+        {an_object_that_lacks_its_last_byte_gets_no_trailer, 1},
+        {a_replica_fails_if_its_volume_reports_no_md5, 1},
+        {a_replica_fails_if_its_volume_reports_another_md5, 1},
+        {a_replica_fails_if_its_volume_reports_a_mismatch, 1},
+        {one_old_candidate_prevents_trailers, 1},
+        {a_job_may_outlive_its_write, 1},
+        {every_flipped_bit_of_a_trailer_is_detected, 1},
+        {NULL, 0}};
+    return play_all("master_replicate_trailer", tests, setup_with_hasher, teardown);
 }

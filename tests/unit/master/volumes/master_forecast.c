@@ -14,6 +14,7 @@
 #include "common/base/log.h"
 #include "master/volumes/placement/spread.h"
 #include "master/volumes/volumes.h"
+#include "tests/unit/rows.h"
 #include "tests/unit/suite.h"
 
 enum { VOLUMES_MAX = 6, DISKS = 2, UNIT = 1 << 20 };
@@ -23,27 +24,31 @@ struct sample {
     unsigned space[DISKS];
     const char *zone;
     unsigned weight;
-    unsigned shares_with; /* The number, from 1, of the volume whose file system this one uses. */
+    bool on_first_volume; /* It uses the file system of the first volume. */
     enum { UP, DOWN, DRAINING, WEBDAV } condition;
 };
 
-static size_t file_system_of(const struct sample *list, size_t i, size_t disk)
+static size_t file_system_of(const struct sample *samples, size_t i, size_t disk)
 {
-    return (list[i].shares_with ? list[i].shares_with - 1 : i) * DISKS + disk;
+    size_t owner = samples[i].on_first_volume ? 0 : i;
+    return owner * DISKS + disk;
 }
 
-static void add(struct volumes *volumes, const struct sample *list, size_t i, unsigned disks)
+static void add_volume(struct volumes *volumes, const struct sample *samples, size_t i,
+                       unsigned disks)
 {
     struct volume_facts facts;
     char name[32];
     (void)snprintf(name, sizeof name, "%zu:1", i);
     ck_assert(!volumes_facts(volumes, name, &facts));
-    ck_assert_ptr_null(zoning_parse_zone(&facts.zoning, list[i].zone ? list[i].zone : ""));
-    facts.zoning.weight = list[i].weight * 1000000ULL; /* Weights are in millionths. */
-    facts.draining = list[i].condition == DRAINING;
+    ck_assert_ptr_null(zoning_parse_zone(&facts.zoning, samples[i].zone ? samples[i].zone : ""));
+    facts.zoning.weight = samples[i].weight * 1000000ULL; /* Weights are in millionths. */
+    facts.draining = samples[i].condition == DRAINING;
     ck_assert_int_eq(volumes_set(volumes, name, &facts), ST_OK);
-    struct volume_report report = {.address = name, .responded = list[i].condition != DOWN};
-    if (report.responded && list[i].condition != WEBDAV) {
+
+    /* Record a health check. */
+    struct volume_report report = {.address = name, .responded = samples[i].condition != DOWN};
+    if (report.responded && samples[i].condition != WEBDAV) {
         report.subvolumes = calloc(disks, sizeof *report.subvolumes);
         report.subvolume_count = disks;
         ck_assert_ptr_nonnull(report.subvolumes);
@@ -51,69 +56,130 @@ static void add(struct volumes *volumes, const struct sample *list, size_t i, un
     for (unsigned n = 0; n < report.subvolume_count; n++) {
         report.subvolumes[n] =
             (struct subvolume_report){.state = VOLUME_UP,
-                                      .device = 1 + file_system_of(list, i, n),
-                                      .usable = (uint64_t)list[i].space[n] * UNIT};
+                                      .device = 1 + file_system_of(samples, i, n),
+                                      .usable = (uint64_t)samples[i].space[n] * UNIT};
         if (disks > 1)
             memcpy(report.subvolumes[n].name, n ? "sv01" : "sv00", sizeof "sv00");
     }
     (void)volumes_checked(volumes, i, &report);
 }
 
-static struct volumes *store_of(const struct sample *list, unsigned replicas)
+/* The list ends at the first sample without space. */
+static struct volumes *store_of(const struct sample *samples, unsigned replicas)
 {
-    unsigned disks = list[0].space[1] ? 2 : 1;
-    struct volumes *volumes = volumes_new(disks, 1000);
+    unsigned disks = samples[0].space[1] ? 2 : 1;
+    const uint64_t lost_after_ms = 1000;
+    struct volumes *volumes = volumes_new(disks, lost_after_ms);
     ck_assert_ptr_nonnull(volumes);
-    for (size_t i = 0; i < VOLUMES_MAX && list[i].space[0]; i++)
-        add(volumes, list, i, disks);
+    for (size_t i = 0; i < VOLUMES_MAX && samples[i].space[0]; i++)
+        add_volume(volumes, samples, i, disks);
     volumes_set_replicas(volumes, replicas);
     return volumes;
 }
 
 static const struct {
+    const char *name;
     unsigned wanted; /* The value of --replicas. A majority of them is the minimum. */
+    struct sample samples[VOLUMES_MAX];
     /* The forecast: the replicas that a new object gets, the size of the objects that still fit,
      * and the part of that size whose replicas span as many zones as they should. */
     unsigned replicas, units, units_in_zones;
-    struct sample list[VOLUMES_MAX];
 } examples[] = {
-    {1, 1, 400, 400, {{.space = {100}}, {.space = {300}}}},
-    {3, 3, 100, 100, {{.space = {100}}, {.space = {200}}, {.space = {900}}}},
-    /* The large disk helps only if its weight says so. */
-    {2, 2, 150, 150, {{.space = {100}}, {.space = {100}}, {.space = {900}}}},
-    {2, 2, 200, 200, {{.space = {100}}, {.space = {100}}, {.space = {900}, .weight = 9}}},
-    {2, 2, 50, 50, {{.space = {100}}, {.space = {100}, .shares_with = 1}}},
-    /* The second volume stops earlier, because its reserve is larger. */
-    {2, 2, 20, 20, {{.space = {100}}, {.space = {40}, .shares_with = 1}}},
-    /* Only 100 units can have a replica in each zone, and none can while zone "a" is down. */
-    {2, 2, 950, 100, {{.space = {100}, "a"}, {.space = {900}, "b"}, {.space = {900}, "b"}}},
-    {2,
-     2,
-     900,
-     0,
-     {{.space = {100}, "a", .condition = DOWN}, {.space = {900}, "b"}, {.space = {900}, "b"}}},
-    {2, 2, 100, 100, {{.space = {100}}, {.space = {100}}, {.space = {900}, .condition = DRAINING}}},
-    /* With a volume down, objects get fewer replicas, or none if that is below the minimum. */
-    {3, 2, 100, 100, {{.space = {100}}, {.space = {200}}, {.space = {900}, .condition = DOWN}}},
-    {2, 0, 0, 0, {{.space = {100}}, {.space = {900}, .condition = DOWN}}},
-    /* Half of the keys belong on the small disk. */
-    {1, 1, 200, 200, {{.space = {100, 900}}}},
+    {.name = "one replica uses all space",
+     .wanted = 1,
+     .samples = {{.space = {100}}, {.space = {300}}},
+     .replicas = 1,
+     .units = 400,
+     .units_in_zones = 400},
+    {.name = "three replicas are limited by the smallest volume",
+     .wanted = 3,
+     .samples = {{.space = {100}}, {.space = {200}}, {.space = {900}}},
+     .replicas = 3,
+     .units = 100,
+     .units_in_zones = 100},
+    {.name = "a large volume without a weight helps little",
+     .wanted = 2,
+     .samples = {{.space = {100}}, {.space = {100}}, {.space = {900}}},
+     .replicas = 2,
+     .units = 150,
+     .units_in_zones = 150},
+    {.name = "a large volume with a weight helps fully",
+     .wanted = 2,
+     .samples = {{.space = {100}}, {.space = {100}}, {.space = {900}, .weight = 9}},
+     .replicas = 2,
+     .units = 200,
+     .units_in_zones = 200},
+    {.name = "two volumes share a file system",
+     .wanted = 2,
+     .samples = {{.space = {100}}, {.space = {100}, .on_first_volume = true}},
+     .replicas = 2,
+     .units = 50,
+     .units_in_zones = 50},
+    {.name = "a volume on a shared file system stops earlier because its reserve is larger",
+     .wanted = 2,
+     .samples = {{.space = {100}}, {.space = {40}, .on_first_volume = true}},
+     .replicas = 2,
+     .units = 20,
+     .units_in_zones = 20},
+    {.name = "a small zone limits the objects that span both zones",
+     .wanted = 2,
+     .samples = {{.space = {100}, .zone = "a"},
+                 {.space = {900}, .zone = "b"},
+                 {.space = {900}, .zone = "b"}},
+     .replicas = 2,
+     .units = 950,
+     .units_in_zones = 100},
+    {.name = "no object spans both zones while one is down",
+     .wanted = 2,
+     .samples = {{.space = {100}, .zone = "a", .condition = DOWN},
+                 {.space = {900}, .zone = "b"},
+                 {.space = {900}, .zone = "b"}},
+     .replicas = 2,
+     .units = 900,
+     .units_in_zones = 0},
+    {.name = "a draining volume does not count",
+     .wanted = 2,
+     .samples = {{.space = {100}}, {.space = {100}}, {.space = {900}, .condition = DRAINING}},
+     .replicas = 2,
+     .units = 100,
+     .units_in_zones = 100},
+    {.name = "objects get fewer replicas while a volume is down",
+     .wanted = 3,
+     .samples = {{.space = {100}}, {.space = {200}}, {.space = {900}, .condition = DOWN}},
+     .replicas = 2,
+     .units = 100,
+     .units_in_zones = 100},
+    {.name = "too few volumes are up for the minimum",
+     .wanted = 2,
+     .samples = {{.space = {100}}, {.space = {900}, .condition = DOWN}},
+     .replicas = 0,
+     .units = 0,
+     .units_in_zones = 0},
+    {.name = "half of the keys belong on the small disk",
+     .wanted = 1,
+     .samples = {{.space = {100, 900}}},
+     .replicas = 1,
+     .units = 200,
+     .units_in_zones = 200},
 };
+
+static unsigned rounded_units(uint64_t bytes)
+{
+    return (unsigned)((bytes + UNIT / 2) / UNIT);
+}
 
 START_TEST(the_forecast_matches_the_worked_examples)
 {
-    for (size_t i = 0; i < sizeof examples / sizeof *examples; i++) {
-        unsigned wanted = examples[i].wanted;
-        struct volumes *volumes = store_of(examples[i].list, wanted);
+    FOR_EACH (row, examples) {
+        struct volumes *volumes = store_of(row->samples, row->wanted);
+        unsigned min_replicas = row->wanted / 2 + 1;
+
         struct forecast found;
-        ck_assert(forecast_space(volumes, wanted, wanted / 2 + 1, &found));
+        ck_row(forecast_space(volumes, row->wanted, min_replicas, &found));
 
-        unsigned units = (unsigned)((found.bytes + UNIT / 2) / UNIT);
-        unsigned in_zones = (unsigned)((found.bytes_in_zones + UNIT / 2) / UNIT);
-        ck_assert_msg(found.replicas == examples[i].replicas && units == examples[i].units &&
-                          in_zones == examples[i].units_in_zones,
-                      "example %zu: %u replicas, %u, %u", i, found.replicas, units, in_zones);
-
+        ck_row(found.replicas == row->replicas);
+        ck_row(rounded_units(found.bytes) == row->units);
+        ck_row(rounded_units(found.bytes_in_zones) == row->units_in_zones);
         volumes_free(volumes);
     }
 }
@@ -122,49 +188,52 @@ END_TEST
 /* A plain WebDAV server does not report its file systems. */
 START_TEST(nothing_is_forecast_for_a_webdav_server)
 {
-    const struct sample list[VOLUMES_MAX] = {{.space = {100}},
-                                             {.space = {100}, .condition = WEBDAV}};
-    struct volumes *volumes = store_of(list, 1);
+    const struct sample samples[VOLUMES_MAX] = {{.space = {100}},
+                                                {.space = {100}, .condition = WEBDAV}};
+    const unsigned replicas = 1;
+    struct volumes *volumes = store_of(samples, replicas);
+
     struct forecast found;
-    ck_assert(!forecast_space(volumes, 1, 1, &found));
+    ck_assert(!forecast_space(volumes, replicas, replicas, &found));
     volumes_free(volumes);
 }
 END_TEST
 
 struct filling {
-    const struct sample *list;
-    unsigned used[VOLUMES_MAX * DISKS];
+    const struct sample *samples;
+    unsigned used[VOLUMES_MAX * DISKS]; /* The units on each file system. */
 };
 
 /* Returns the file system of a location such as "3:1/sv01", which is the second disk of volume
  * 3. */
 static size_t locate(const struct filling *filling, const struct ranked *location)
 {
-    return file_system_of(filling->list, (size_t)(location->location[0] - '0'),
-                          strstr(location->location, "sv01") != NULL);
+    size_t volume = (size_t)(location->location[0] - '0');
+    size_t disk = strstr(location->location, "sv01") ? 1 : 0;
+    return file_system_of(filling->samples, volume, disk);
 }
 
 static enum spread_fit has_space(const void *arg, const struct ranked *location)
 {
     const struct filling *filling = arg;
     size_t at = locate(filling, location);
-    return filling->used[at] < filling->list[at / DISKS].space[at % DISKS] ? SPREAD_FIT
-                                                                           : SPREAD_UNFIT;
+    unsigned space = filling->samples[at / DISKS].space[at % DISKS];
+    return filling->used[at] < space ? SPREAD_FIT : SPREAD_UNFIT;
 }
 
 /* Places objects of one unit until one lacks a replica, and returns their number. */
-static unsigned fill(struct volumes *volumes, const struct sample *list, unsigned replicas)
+static unsigned fill(struct volumes *volumes, const struct sample *samples, unsigned replicas)
 {
-    struct filling filling = {.list = list};
+    struct filling filling = {.samples = samples};
     for (unsigned objects = 0;; objects++) {
         struct spread spread = {.fit = has_space, .arg = &filling};
         struct ranked *ranked;
         struct key key;
         char name[16];
         size_t len = (size_t)snprintf(name, sizeof name, "/%u", objects);
-        if (key_from_bytes(&key, name, len) ||
-            volumes_rank(volumes, &key, &ranked, &spread.ranked_count))
-            abort();
+        ck_assert_int_eq(key_from_bytes(&key, name, len), ST_OK);
+        ck_assert_int_eq(volumes_rank(volumes, &key, &ranked, &spread.ranked_count), ST_OK);
+
         spread.ranked = ranked;
         spread_choose(&spread, replicas);
         for (size_t i = 0; i < spread.count; i++)
@@ -175,7 +244,7 @@ static unsigned fill(struct volumes *volumes, const struct sample *list, unsigne
     }
 }
 
-static unsigned below(unsigned *seed, unsigned limit)
+static unsigned random_below(unsigned *seed, unsigned limit)
 {
     return (unsigned)rand_r(seed) % limit;
 }
@@ -186,22 +255,27 @@ START_TEST(placement_fills_what_was_forecast)
     unsigned seed = 1;
 
     for (int store = 0; store < 40; store++) {
-        struct sample list[VOLUMES_MAX] = {0};
-        unsigned replicas = 1 + below(&seed, 3), count = 3 + below(&seed, VOLUMES_MAX - 2);
-        bool zoned = below(&seed, 2), weighted = below(&seed, 2), two_disks = !below(&seed, 4);
-        for (unsigned i = 0; i < count; i++) {
-            unsigned size = 1 + below(&seed, 6);
-            list[i] =
-                (struct sample){.space = {size * 200, two_disks * (1 + below(&seed, 6)) * 200},
-                                .zone = zoned ? zones[below(&seed, 3)] : NULL,
-                                .weight = weighted ? size : 1};
+        struct sample samples[VOLUMES_MAX] = {0};
+        unsigned replicas = 1 + random_below(&seed, 3);
+        unsigned volume_count = 3 + random_below(&seed, VOLUMES_MAX - 2);
+        bool zoned = random_below(&seed, 2) == 1;
+        bool weighted = random_below(&seed, 2) == 1;
+        bool two_disks = random_below(&seed, 4) == 0;
+        for (unsigned i = 0; i < volume_count; i++) {
+            unsigned size = 1 + random_below(&seed, 6);
+            unsigned second_size = 1 + random_below(&seed, 6);
+            samples[i].space[0] = size * 200;
+            samples[i].space[1] = two_disks ? second_size * 200 : 0;
+            samples[i].zone = zoned ? zones[random_below(&seed, 3)] : NULL;
+            samples[i].weight = weighted ? size : 1;
         }
 
         /* The forecast is within 15% of what placement can store. */
-        struct volumes *volumes = store_of(list, replicas);
+        struct volumes *volumes = store_of(samples, replicas);
         struct forecast found;
         ck_assert(forecast_space(volumes, replicas, replicas, &found));
-        double ratio = (double)found.bytes / (double)UNIT / fill(volumes, list, replicas);
+        unsigned stored_units = fill(volumes, samples, replicas);
+        double ratio = (double)found.bytes / (double)UNIT / stored_units;
         ck_assert_msg(ratio > 0.85 && ratio < 1.15, "store %d: %f", store, ratio);
         volumes_free(volumes);
     }

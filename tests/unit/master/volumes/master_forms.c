@@ -5,8 +5,7 @@
  * of an erasure code, of which any K suffice. A form is *complete* if it has all its files on
  * different volumes, and no zone has more than M fragments unless that is unavoidable. Its
  * *redundancy* is the fewest volumes, disks or zones whose failure makes it unreadable, and its
- * *margin* is one less. The bit mask `usable` says which files count. A bare 3 or 5 among the
- * arguments is --replicas.
+ * *margin* is one less. The bit mask `usable` says which files count.
  */
 #include "master/volumes/forms.h"
 
@@ -21,16 +20,21 @@
 #include "master/volumes/placement/forecast.h"
 #include "master/volumes/volumes.h"
 #include "master/volumes/volumes_state.h"
+#include "tests/unit/rows.h"
 #include "tests/unit/suite.h"
 
 enum { VOLUMES_MAX = 12, FILES_MAX = 24, ROUNDS = 400, KEYS = 30, SPACE = 1000000 };
+enum { REPLICAS = 3, MANY_REPLICAS = 5 }; /* Values of --replicas. */
+enum { LOST_AFTER_MS = 600000 };          /* A volume that is down for so long counts as lost. */
 #define CODE(k, m) ((struct code){k, m})
 
 static struct volumes *volumes;
 static unsigned seed = 1;
+/* The number of the volume, disk and zone that each volume belongs to. */
 static unsigned domain_of[DOMAIN_ZONE + 1][VOLUMES_MAX];
 static char why[CODE_FIT_WHY];
 
+/* The files of the object under test. */
 static struct {
     const char *locations[FILES_MAX];
     struct label labels[FILES_MAX];
@@ -38,12 +42,12 @@ static struct {
     size_t location_count;
 } object;
 
-static unsigned below(size_t limit)
+static unsigned random_below(size_t limit)
 {
     return (unsigned)rand_r(&seed) % (unsigned)limit;
 }
 
-static void report(unsigned volume, enum volume_state state, unsigned features)
+static void report_health(unsigned volume, enum volume_state state, unsigned features)
 {
     struct volume_report check = {.address = volumes_name(volumes, volume),
                                   .responded = true,
@@ -57,11 +61,14 @@ static void report(unsigned volume, enum volume_state state, unsigned features)
     (void)volumes_checked(volumes, volume, &check);
 }
 
-/* Each letter of `zones` is a volume in that zone. */
-static void make_store(const char *zones, bool shares_disks)
+enum disks { OWN_DISKS, SHARED_DISKS };
+
+/* Replaces the store, and empties `object`. Each letter of `zones` is a volume in that zone, with
+ * one disk of SPACE bytes. With SHARED_DISKS, random volumes use the same disk. */
+static void make_store(const char *zones, enum disks disks)
 {
     volumes_free(volumes);
-    volumes = volumes_new(1, 600000);
+    volumes = volumes_new(1, LOST_AFTER_MS);
     object.location_count = 0;
     for (unsigned i = 0; zones[i]; i++) {
         struct volume_facts facts;
@@ -71,23 +78,29 @@ static void make_store(const char *zones, bool shares_disks)
         facts.zoning.zone[0] = zones[i];
         ck_assert_int_eq(volumes_set(volumes, name, &facts), ST_OK);
         domain_of[DOMAIN_VOLUME][i] = i;
-        domain_of[DOMAIN_DISK][i] = shares_disks ? below(i + 1) : i;
+        domain_of[DOMAIN_DISK][i] = disks == SHARED_DISKS ? random_below(i + 1) : i;
         domain_of[DOMAIN_ZONE][i] = (unsigned)(zones[i] - 'a');
-        report(i, VOLUME_UP, FEATURE_FRAGMENTS);
+        report_health(i, VOLUME_UP, FEATURE_FRAGMENTS);
     }
 }
 
-/* Returns a code for which the store has enough volumes. */
-static struct code make_random_store(void)
+static struct code random_code(void)
 {
+    unsigned data = CODE_DATA_MIN + random_below(CODE_DATA_MAX - 1);
+    unsigned parity = 1 + random_below(data < CODE_PARITY_MAX ? data : CODE_PARITY_MAX);
+    return (struct code){.data = (uint8_t)data, .parity = (uint8_t)parity};
+}
+
+/* Makes a store with random zones, and with enough volumes for the code. */
+static void make_random_store(struct code code)
+{
+    unsigned fragments = code_fragments(code);
+    unsigned volume_count = fragments + random_below(VOLUMES_MAX + 1 - fragments);
+    unsigned zone_count = 1 + random_below(volume_count);
     char zones[VOLUMES_MAX + 1] = "";
-    struct code code = {.data = (uint8_t)(CODE_DATA_MIN + below(CODE_DATA_MAX - 1))};
-    code.parity = (uint8_t)(1 + below(code.data < CODE_PARITY_MAX ? code.data : CODE_PARITY_MAX));
-    unsigned count = code_fragments(code) + below(VOLUMES_MAX + 1 - code_fragments(code));
-    for (unsigned i = 0, zone_count = 1 + below(count); i < count; i++)
-        zones[i] = (char)('a' + below(zone_count));
-    make_store(zones, below(2));
-    return code;
+    for (unsigned i = 0; i < volume_count; i++)
+        zones[i] = (char)('a' + random_below(zone_count));
+    make_store(zones, random_below(2) ? SHARED_DISKS : OWN_DISKS);
 }
 
 static void add_file(unsigned volume, struct code code, unsigned number)
@@ -103,13 +116,30 @@ static struct form_state add_form(struct code code, const char *places)
 {
     for (unsigned i = 0; places[i]; i++)
         add_file((unsigned)(places[i] - '0'), code, i + 1);
-    return forms_assess(volumes, FILES_OF(&object), ALL_FILES, code, 3);
+    return forms_assess(volumes, FILES_OF(&object), ALL_FILES, code, REPLICAS);
 }
 
+/* Replaces the files of `object` with this form, and returns whether it is complete. */
 static bool is_complete(struct code code, const char *places)
 {
     object.location_count = 0;
     return add_form(code, places).complete;
+}
+
+/* Returns whether the form is readable after the volumes, disks or zones in the mask have failed.
+ */
+static bool survives(enum domain_kind kind, unsigned failed, uint64_t usable, struct code code)
+{
+    unsigned remaining =
+        0; /* One bit for each fragment's number. All replicas have the number 0. */
+    for (size_t i = 0; i < object.location_count; i++) {
+        bool is_usable = (usable >> i) & 1;
+        bool has_failed = (failed >> domain_of[kind][object.volumes[i]]) & 1;
+        if (is_usable && !has_failed && code_equal(object.labels[i].code, code))
+            remaining |= 1U << object.labels[i].number;
+    }
+    int needed = code.data ? code.data : 1;
+    return __builtin_popcount(remaining) >= needed;
 }
 
 /* Lets every set of volumes, disks or zones fail, and returns the size of the smallest set that
@@ -118,43 +148,51 @@ static unsigned brute_force(enum domain_kind kind, uint64_t usable, struct code 
 {
     unsigned fewest = VOLUMES_MAX;
     for (unsigned failed = 0; failed < 1U << volumes_count(volumes); failed++) {
-        unsigned numbers = 0, count = (unsigned)__builtin_popcount(failed);
-        if (count >= fewest)
-            continue;
-        for (size_t i = 0; i < object.location_count; i++)
-            if (usable >> i & 1 && code_equal(object.labels[i].code, code) &&
-                !(failed >> domain_of[kind][object.volumes[i]] & 1))
-                numbers |= 1U << object.labels[i].number;
-        if (!numbers || __builtin_popcount(numbers) < code.data)
+        unsigned count = (unsigned)__builtin_popcount(failed);
+        if (count < fewest && !survives(kind, failed, usable, code))
             fewest = count;
     }
     return fewest;
 }
 
+static void assert_matches_brute_force(uint64_t usable, struct code code)
+{
+    struct form_state form = forms_assess(volumes, FILES_OF(&object), usable, code, REPLICAS);
+    ck_assert_uint_eq(form.redundancy.volumes, brute_force(DOMAIN_VOLUME, usable, code));
+    ck_assert_uint_eq(form.redundancy.disks, brute_force(DOMAIN_DISK, usable, code));
+    ck_assert_uint_eq(form.redundancy.zones, brute_force(DOMAIN_ZONE, usable, code));
+    ck_assert_int_eq(form.readable, form.redundancy.volumes > 0);
+}
+
 START_TEST(margins_match_brute_force)
 {
     for (int round = 0; round < ROUNDS; round++) {
-        const struct code codes[] = {make_random_store(), NO_CODE};
-        unsigned fragments = code_fragments(codes[0]);
-        uint64_t usable = ALL_FILES;
+        const struct code code = random_code();
+        const unsigned fragments = code_fragments(code);
+        make_random_store(code);
 
-        /* Add every fragment, usually on a volume of its own. Then add random further fragments and
-         * replicas, and make up to four files unusable. */
-        for (unsigned i = 0; i < fragments; i++)
-            add_file(below(8) ? i : below(volumes_count(volumes)), codes[0], i + 1);
-        for (unsigned left = below(FILES_MAX - fragments); left; left--)
-            add_file(below(volumes_count(volumes)), codes[below(2)], 1 + below(fragments));
-        for (unsigned left = below(5); left; left--)
-            usable &= ~(UINT64_C(1) << below(object.location_count));
-
-        for (size_t i = 0; i < 2; i++) {
-            struct form_state form = forms_assess(volumes, FILES_OF(&object), usable, codes[i], 3);
-            ck_assert_uint_eq(form.redundancy.volumes,
-                              brute_force(DOMAIN_VOLUME, usable, codes[i]));
-            ck_assert_uint_eq(form.redundancy.disks, brute_force(DOMAIN_DISK, usable, codes[i]));
-            ck_assert_uint_eq(form.redundancy.zones, brute_force(DOMAIN_ZONE, usable, codes[i]));
-            ck_assert_int_eq(form.readable, form.redundancy.volumes > 0);
+        /* Add every fragment, usually on a volume of its own. */
+        for (unsigned i = 0; i < fragments; i++) {
+            bool is_misplaced = random_below(8) == 0;
+            unsigned volume = is_misplaced ? random_below(volumes_count(volumes)) : i;
+            add_file(volume, code, i + 1);
         }
+
+        /* Add further fragments and replicas at random. */
+        for (unsigned left = random_below(FILES_MAX - fragments); left > 0; left--) {
+            unsigned number = 1 + random_below(fragments);
+            bool is_replica = random_below(2) == 1;
+            unsigned volume = random_below(volumes_count(volumes));
+            add_file(volume, is_replica ? NO_CODE : code, number);
+        }
+
+        /* Make up to four files unusable. */
+        uint64_t usable = ALL_FILES;
+        for (unsigned left = random_below(5); left > 0; left--)
+            usable &= ~(UINT64_C(1) << random_below(object.location_count));
+
+        assert_matches_brute_force(usable, code);
+        assert_matches_brute_force(usable, NO_CODE);
     }
 }
 END_TEST
@@ -162,10 +200,14 @@ END_TEST
 START_TEST(placement_keeps_the_promise_of_a_code)
 {
     for (int round = 0; round < ROUNDS; round++) {
-        struct code code = make_random_store();
+        struct code code = random_code();
+        make_random_store(code);
         struct redundancy promised = redundancy_of_code(volumes, &code);
 
-        for (int n = 0; n < KEYS && code_fit_check(volumes, code, 5, why); n++) {
+        if (!code_fit_check(volumes, code, MANY_REPLICAS, why))
+            continue;
+
+        for (int n = 0; n < KEYS; n++) {
             struct key key = {.len = 2, .bytes = {'/', (char)('A' + n)}};
             struct ranked *wanted;
             ck_assert_int_eq(volumes_wanted(volumes, &key, code_fragments(code), &wanted,
@@ -175,31 +217,42 @@ START_TEST(placement_keeps_the_promise_of_a_code)
                 object.locations[i] = wanted[i].location;
                 object.labels[i] = (struct label){code, (uint8_t)(i + 1)};
             }
-            struct form_state form = forms_best(volumes, FILES_OF(&object), ALL_FILES, 5);
-            ck_assert(form.complete && promised.volumes == form.redundancy.volumes &&
-                      promised.zones == form.redundancy.zones &&
-                      promised.disks <= form.redundancy.disks);
+            struct form_state form =
+                forms_best(volumes, FILES_OF(&object), ALL_FILES, MANY_REPLICAS);
+
+            ck_assert(form.complete);
+            ck_assert_uint_eq(promised.volumes, form.redundancy.volumes);
+            ck_assert_uint_eq(promised.zones, form.redundancy.zones);
+            ck_assert_uint_le(promised.disks, form.redundancy.disks);
             free(wanted);
         }
     }
 }
 END_TEST
 
-START_TEST(completeness_needs_volumes_and_zones)
+START_TEST(a_complete_form_has_each_file_on_a_volume_of_its_own)
 {
+    make_store("aabc", OWN_DISKS);
+
+    ck_assert(is_complete(CODE(2, 1), "023"));
+    ck_assert(is_complete(NO_CODE, "012"));
+    ck_assert(!is_complete(CODE(2, 1), "02"));   /* A fragment is missing. */
+    ck_assert(!is_complete(NO_CODE, "002"));     /* Volume 0 has two replicas. */
+    ck_assert(!is_complete(CODE(2, 2), "0023")); /* Volume 0 has two fragments. */
+}
+END_TEST
+
+START_TEST(a_form_must_use_a_zone_until_its_last_volume_is_removed)
+{
+    make_store("aabc", OWN_DISKS);
+
+    /* The form has two fragments in zone "a", and none in zone "c". That zone counts although its
+     * only volume is draining and down. */
     struct volume_facts facts;
-    make_store("aabc", false);
-
-    /* A complete form has all its files, each on a volume of its own. */
-    ck_assert(is_complete(CODE(2, 1), "023") && is_complete(NO_CODE, "012"));
-    ck_assert(!is_complete(CODE(2, 1), "02") && !is_complete(NO_CODE, "002"));
-    ck_assert(!is_complete(CODE(2, 2), "0023"));
-
-    /* A zone counts while its volume is draining and down. */
     ck_assert(volumes_facts(volumes, "node3:1", &facts));
     facts.draining = true;
     ck_assert_int_eq(volumes_set(volumes, "node3:1", &facts), ST_OK);
-    report(3, VOLUME_DOWN, FEATURE_FRAGMENTS);
+    report_health(3, VOLUME_DOWN, FEATURE_FRAGMENTS);
     ck_assert(!is_complete(CODE(2, 1), "012"));
 
     /* It no longer counts once the volume is removed. */
@@ -212,49 +265,102 @@ END_TEST
 START_TEST(the_best_form_is_complete_or_survives_most)
 {
     static const struct {
-        uint64_t usable; /* One octal digit for the three replicas, and one for the fragments. */
-        bool coded;      /* The fragments are the best form. Replicas win a tie. */
-    } cases[] = {{077, false}, {037, true}, {033, false}, {013, false},
-                 {011, false}, {003, true}, {001, true}};
-    make_store("abc", false);
-    ck_assert(add_form(CODE(2, 1), "012").complete && add_form(NO_CODE, "012").complete);
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++)
-        ck_assert_int_eq(forms_best(volumes, FILES_OF(&object), cases[i].usable, 3).code.data > 0,
-                         cases[i].coded);
+        const char *name;
+        unsigned fragments, replicas; /* How many of the three files of each form are usable. */
+        bool fragments_win;
+    } cases[] = {
+        {"both are complete", .fragments = 3, .replicas = 3, .fragments_win = false},
+        {"only the fragments are complete", .fragments = 3, .replicas = 2, .fragments_win = true},
+        {"the replicas have the wider margin", .fragments = 2, .replicas = 2,
+         .fragments_win = false},
+        {"replicas win a tie", .fragments = 2, .replicas = 1, .fragments_win = false},
+        {"only the replica is readable", .fragments = 1, .replicas = 1, .fragments_win = false},
+        {"only the fragments are readable", .fragments = 2, .replicas = 0, .fragments_win = true},
+        {"nothing is readable, but a fragment is left", .fragments = 1, .replicas = 0,
+         .fragments_win = true},
+    };
+    make_store("abc", OWN_DISKS);
+    struct form_state coded = add_form(CODE(2, 1), "012");
+    ck_assert(coded.complete);
+    struct form_state replicated = add_form(NO_CODE, "012");
+    ck_assert(replicated.complete);
+
+    FOR_EACH (row, cases) {
+        /* The fragments are the files 0 to 2, and the replicas follow them. */
+        uint64_t usable_fragments = (UINT64_C(1) << row->fragments) - 1;
+        uint64_t usable_replicas = (UINT64_C(1) << row->replicas) - 1;
+        uint64_t usable = usable_fragments | (usable_replicas << 3);
+
+        struct form_state best = forms_best(volumes, FILES_OF(&object), usable, REPLICAS);
+
+        bool is_coded = best.code.data > 0;
+        ck_row(is_coded == row->fragments_win);
+    }
 }
 END_TEST
 
 static void assert_does_not_fit(struct code code, const char *reason)
 {
-    ck_assert(!code_fit_check(volumes, code, 3, why));
+    ck_assert(!code_fit_check(volumes, code, REPLICAS, why));
     ck_assert_msg(strstr(why, reason), "%s", why);
 }
 
-START_TEST(a_store_says_why_it_cannot_hold_a_code)
+static void assert_coded_space(struct code code, double bytes)
 {
-    /* Six volumes in one zone can hold 4+2, even if one is full. */
-    make_store("aaaaaa", false);
-    ck_assert_double_eq_tol((double)forecast_coded_space(volumes, &CODE(4, 2)), 4 * SPACE, 100);
-    report(0, VOLUME_FULL, FEATURE_FRAGMENTS);
-    ck_assert(code_fit_check(volumes, CODE(4, 2), 3, why));
+    const double tolerance = 100;
+    ck_assert_double_eq_tol((double)forecast_coded_space(volumes, &code), bytes, tolerance);
+}
 
-    /* A code needs enough volumes, enough replicas and recent servers. */
+START_TEST(six_volumes_in_one_zone_hold_4_plus_2_even_if_one_is_full)
+{
+    make_store("aaaaaa", OWN_DISKS);
+    assert_coded_space(CODE(4, 2), 4 * SPACE);
+
+    report_health(0, VOLUME_FULL, FEATURE_FRAGMENTS);
+
+    ck_assert(code_fit_check(volumes, CODE(4, 2), REPLICAS, why));
+}
+END_TEST
+
+START_TEST(a_code_needs_enough_volumes_and_enough_replicas)
+{
+    make_store("aaaaaa", OWN_DISKS);
+    report_health(0, VOLUME_FULL, FEATURE_FRAGMENTS);
+
     assert_does_not_fit(CODE(8, 2),
                         "has only 6; add volumes, or use --erasure 4+2 or --erasure off");
     assert_does_not_fit(CODE(3, 3), "needs --replicas 4");
-    report(0, VOLUME_UP, 0);
-    assert_does_not_fit(CODE(2, 1), "node0:1 runs a larder-volume that is too old");
+}
+END_TEST
 
-    /* With two zones, the message says what the zones allow. */
-    make_store("aaabbb", false);
+START_TEST(a_code_needs_volumes_that_support_fragments)
+{
+    make_store("aaaaaa", OWN_DISKS);
+    const unsigned no_features = 0;
+    report_health(0, VOLUME_UP, no_features);
+
+    assert_does_not_fit(CODE(2, 1), "node0:1 runs a larder-volume that is too old");
+}
+END_TEST
+
+START_TEST(with_two_zones_the_message_says_what_the_zones_allow)
+{
+    make_store("aaabbb", OWN_DISKS);
+
     assert_does_not_fit(CODE(4, 2), "--erasure 2+2");
     assert_does_not_fit(CODE(2, 1), "at most 1 in each zone");
+}
+END_TEST
 
-    /* With three zones, 2+1 fits while the smallest zone is up. */
-    make_store("aaabbc", false);
-    ck_assert_double_eq_tol((double)forecast_coded_space(volumes, &CODE(2, 1)), 2 * SPACE, 100);
-    ck_assert(code_fit_check(volumes, CODE(2, 1), 3, why));
-    report(5, VOLUME_DOWN, FEATURE_FRAGMENTS);
+/* Zone "c" has only volume 5, and gets one fragment of every object. */
+START_TEST(three_zones_hold_2_plus_1_only_while_the_smallest_is_up)
+{
+    make_store("aaabbc", OWN_DISKS);
+    assert_coded_space(CODE(2, 1), 2 * SPACE);
+    ck_assert(code_fit_check(volumes, CODE(2, 1), REPLICAS, why));
+
+    report_health(5, VOLUME_DOWN, FEATURE_FRAGMENTS);
+
     assert_does_not_fit(CODE(2, 1), "1 of the store's 6 cannot accept fragments now");
 }
 END_TEST
@@ -263,8 +369,12 @@ START_TEST(a_code_set_returns_its_codes_and_omits_replicas)
 {
     code_set set = code_set_of(CODE(8, 4)) | code_set_of(NO_CODE) | code_set_of(CODE(2, 1));
     struct code code;
-    ck_assert(code_set_take(&set, &code) && code.data == 2 && code.parity == 1);
-    ck_assert(code_set_take(&set, &code) && code.data == 8 && code.parity == 4);
+
+    ck_assert(code_set_take(&set, &code));
+    ck_assert(code_equal(code, CODE(2, 1)));
+
+    ck_assert(code_set_take(&set, &code));
+    ck_assert(code_equal(code, CODE(8, 4)));
     ck_assert(!code_set_take(&set, &code));
 }
 END_TEST
@@ -274,7 +384,7 @@ END_TEST
 static void make_store_with_disks(enum volume_state sv00)
 {
     struct volume_facts facts;
-    volumes = volumes_new(2, 600000);
+    volumes = volumes_new(2, LOST_AFTER_MS);
     ck_assert(!volumes_facts(volumes, "node:1", &facts));
     ck_assert_int_eq(volumes_set(volumes, "node:1", &facts), ST_OK);
     struct subvolume_report *disks = calloc(3, sizeof *disks);
@@ -327,12 +437,18 @@ int main(void)
     log_set_level(LOG_ERROR);
     TCase *tcase = suite_case(
         suite, "forms",
-        (const TTest *const[]){
-            margins_match_brute_force, placement_keeps_the_promise_of_a_code,
-            completeness_needs_volumes_and_zones, the_best_form_is_complete_or_survives_most,
-            a_store_says_why_it_cannot_hold_a_code, a_code_set_returns_its_codes_and_omits_replicas,
-            a_root_disk_without_objects_adds_no_space,
-            a_file_system_counts_although_its_first_disk_is_lost, NULL});
+        (const TTest *const[]){margins_match_brute_force, placement_keeps_the_promise_of_a_code,
+                               a_complete_form_has_each_file_on_a_volume_of_its_own,
+                               a_form_must_use_a_zone_until_its_last_volume_is_removed,
+                               the_best_form_is_complete_or_survives_most,
+                               six_volumes_in_one_zone_hold_4_plus_2_even_if_one_is_full,
+                               a_code_needs_enough_volumes_and_enough_replicas,
+                               a_code_needs_volumes_that_support_fragments,
+                               with_two_zones_the_message_says_what_the_zones_allow,
+                               three_zones_hold_2_plus_1_only_while_the_smallest_is_up,
+                               a_code_set_returns_its_codes_and_omits_replicas,
+                               a_root_disk_without_objects_adds_no_space,
+                               a_file_system_counts_although_its_first_disk_is_lost, NULL});
     tcase_add_checked_fixture(tcase, NULL, teardown);
     return suite_run(suite);
 }

@@ -5,6 +5,7 @@
 #include <string.h>
 
 #include "master/volumes/volumes.h"
+#include "tests/unit/rows.h"
 #include "tests/unit/suite.h"
 
 #define ID       "0123456789abcdef0123456789abcdef"
@@ -18,6 +19,15 @@ static struct volume_report report_of(const char *text)
     return report;
 }
 
+static const struct subvolume_report *disk_named(const struct volume_report *report,
+                                                 const char *name)
+{
+    for (size_t i = 0; i < report->subvolume_count; i++)
+        if (strcmp(report->subvolumes[i].name, name) == 0)
+            return &report->subvolumes[i];
+    return NULL;
+}
+
 START_TEST(a_larder_volume_reports_its_id_space_and_disks)
 {
     struct volume_report report = report_of(
@@ -25,9 +35,6 @@ START_TEST(a_larder_volume_reports_its_id_space_and_disks)
         "\"sv00\":{\"state\":\"up\",\"free\":1,\"total\":2,\"errors\":3},"
         "\"sv01\":{\"state\":\"full\"},\"sv02\":{\"state\":\"read-only\"},"
         "\"sv03\":{\"state\":\"missing\"},\"sv04\":{\"state\":\"on fire\"},\"\":{}}}");
-    /* These are the states of sv00 to sv04, and of "", which is the volume's own directory. */
-    static const enum volume_state states[] = {VOLUME_UP,   VOLUME_FULL, VOLUME_READ_ONLY,
-                                               VOLUME_DOWN, VOLUME_DOWN, VOLUME_UP};
 
     ck_assert_int_eq(report.kind, VOLUME_LARDER);
     ck_assert_str_eq(report.id, ID);
@@ -35,12 +42,24 @@ START_TEST(a_larder_volume_reports_its_id_space_and_disks)
     ck_assert_uint_eq(report.total, 9);
     ck_assert_uint_eq(report.subvolume_count, 6);
 
-    /* A disk in an unknown state counts as down, and one without a state as up. */
-    for (size_t i = 0; i < 6; i++) {
-        const struct subvolume_report *sub = &report.subvolumes[i];
-        size_t which = sub->name[0] ? (size_t)(sub->name[3] - '0') : 5;
-        ck_assert_int_eq(sub->state, states[which]);
-        ck_assert_uint_eq(sub->errors, which == 0 ? 3 : 0);
+    static const struct {
+        const char *name;
+        enum volume_state state;
+        unsigned errors;
+    } disks[] = {
+        {"sv00", VOLUME_UP, .errors = 3},
+        {"sv01", VOLUME_FULL, .errors = 0},
+        {"sv02", VOLUME_READ_ONLY, .errors = 0},
+        {"sv03", VOLUME_DOWN, .errors = 0},
+        {"sv04", VOLUME_DOWN, .errors = 0}, /* An unknown state counts as down. */
+        {"", VOLUME_UP,
+         .errors = 0}, /* The volume's own directory has no state here, so it is up. */
+    };
+    FOR_EACH (row, disks) {
+        const struct subvolume_report *disk = disk_named(&report, row->name);
+        ck_row(disk != NULL);
+        ck_row(disk->state == row->state);
+        ck_row(disk->errors == row->errors);
     }
 
     free(report.subvolumes);
@@ -49,13 +68,22 @@ END_TEST
 
 START_TEST(any_other_response_means_a_webdav_server)
 {
-    static const char *const texts[] = {"", "<html>nginx</html>", "[1,2]", NOT_OURS,
-                                        "{\"server\":7}"};
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
-        struct volume_report report = report_of(texts[i]);
-        ck_assert_int_eq(report.kind, VOLUME_WEBDAV);
-        ck_assert_str_eq(report.id, "");
-        ck_assert_uint_eq(report.subvolume_count, 0);
+    static const struct {
+        const char *name, *text;
+    } rows[] = {
+        {"an empty body", ""},
+        {"HTML", "<html>nginx</html>"},
+        {"a list", "[1,2]"},
+        {"another server", NOT_OURS},
+        {"a number as the server", "{\"server\":7}"},
+    };
+
+    FOR_EACH (row, rows) {
+        struct volume_report report = report_of(row->text);
+
+        ck_row(report.kind == VOLUME_WEBDAV);
+        ck_row(strcmp(report.id, "") == 0);
+        ck_row(report.subvolume_count == 0);
     }
 }
 END_TEST

@@ -4,35 +4,42 @@
  * These are the volume's *facts*. Its *name* is the address at which it was added, and records
  * refer to it by that name, even after it has moved to another *address*. A *location* is a name,
  * which a disk such as "/sv01" may follow.
+ *
+ * Each test begins with the three volumes that setup() adds.
  */
 #include "common/base/buf.h"
 #include "master/volumes/volumes.h"
 #include "tests/flow/fakes/fake_base.h"
 #include "tests/flow/fakes/fake_loop.h"
+#include "tests/unit/rows.h"
 
 #define ID_A "aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa"
 #define ID_B "bbbbbbbbbbbbbbbbbbbbbbbbbbbbbbbb"
 
 static struct volumes *volumes;
-static char name[VOLUME_NAME_MAX + 1];
+static char found[VOLUME_NAME_MAX + 1]; /* Receives the name of the volume that a search finds. */
 
-/* Adds a volume. An empty address means that it is reached at its name. */
-static void add(const char *named, const char *id, const char *address)
+#define NO_ID       ""
+#define AT_ITS_NAME "" /* The address of a volume that has never moved. */
+
+static void add(const char *name, const char *id, const char *address)
 {
     struct volume_facts facts = {.added_ms = 7};
     (void)snprintf(facts.id, sizeof facts.id, "%s", id);
     (void)snprintf(facts.address, sizeof facts.address, "%s", address);
-    ck_assert_int_eq(volumes_set(volumes, named, &facts), ST_OK);
+    ck_assert_int_eq(volumes_set(volumes, name, &facts), ST_OK);
 }
 
 static void setup(void)
 {
     be_quiet();
-    volumes = volumes_new(3, 600000);
+    const unsigned disks_per_volume = 3;
+    const uint64_t lost_after_ms = 600000;
+    volumes = volumes_new(disks_per_volume, lost_after_ms);
     ck_assert_ptr_nonnull(volumes);
     add("a:1", ID_A, "x:1/deep");
-    add("a:1/sub", ID_B, "");
-    add("b:1", "", "a:1");
+    add("a:1/sub", ID_B, AT_ITS_NAME);
+    add("b:1", NO_ID, "a:1"); /* This volume has moved to the old address of the first. */
 }
 
 static void teardown(void)
@@ -40,12 +47,20 @@ static void teardown(void)
     volumes_free(volumes);
 }
 
-static void mark_removed(const char *named)
+static void mark_removed(const char *name)
 {
     struct volume_facts facts;
-    ck_assert(volumes_facts(volumes, named, &facts));
+    ck_assert(volumes_facts(volumes, name, &facts));
     facts.removed = true;
-    ck_assert_int_eq(volumes_set(volumes, named, &facts), ST_OK);
+    ck_assert_int_eq(volumes_set(volumes, name, &facts), ST_OK);
+}
+
+static void mark_draining(const char *name)
+{
+    struct volume_facts facts;
+    ck_assert(volumes_facts(volumes, name, &facts));
+    facts.draining = true;
+    ck_assert_int_eq(volumes_set(volumes, name, &facts), ST_OK);
 }
 
 #define ck_address(location, expected)                                                             \
@@ -58,36 +73,53 @@ static void mark_removed(const char *named)
 
 START_TEST(stored_facts_are_written_as_they_were_read)
 {
-    static const char *const texts[] = {
-        "{\"id\":\"\",\"added\":0}", "{\"id\":\"" ID_A "\",\"added\":1700000000000}",
-        "{\"id\":\"" ID_A "\",\"added\":7,\"address\":\"b:1/x\",\"draining\":true}",
-        "{\"id\":\"" ID_B "\",\"added\":7,\"removed\":true}"};
-    struct volume_facts facts;
-    struct buf out = BUF_INIT;
-    volumes_read(&facts, texts[_i]);
-    volumes_describe(&out, "a:1", &facts);
-    ck_assert_str_eq(buf_text(&out), texts[_i]);
-    buf_free(&out);
+    static const struct {
+        const char *name, *text;
+    } rows[] = {
+        {"no ID", "{\"id\":\"\",\"added\":0}"},
+        {"an ID", "{\"id\":\"" ID_A "\",\"added\":1700000000000}"},
+        {"a moved and draining volume",
+         "{\"id\":\"" ID_A "\",\"added\":7,\"address\":\"b:1/x\",\"draining\":true}"},
+        {"a removed volume", "{\"id\":\"" ID_B "\",\"added\":7,\"removed\":true}"},
+    };
+
+    FOR_EACH (row, rows) {
+        struct volume_facts facts;
+        volumes_read(&facts, row->text);
+
+        SCOPED_BUF written = BUF_INIT;
+        volumes_describe(&written, "a:1", &facts);
+
+        ck_assert_str_eq(buf_text(&written), row->text);
+    }
 }
 END_TEST
 
 /* The master connects to a stored address, so it ignores any invalid address or ID. */
 START_TEST(invalid_facts_are_ignored)
 {
-    static const char *const texts[] = {"",
-                                        "7",
-                                        "{\"id\":7,\"address\":7}",
-                                        "{\"id\":\"short\",\"address\":\"\"}",
-                                        "{\"address\":\"https://b:1\"}",
-                                        "{\"address\":\"b\"}",
-                                        "{\"address\":\"b:1/../c\"}",
-                                        "{\"address\":\"b:1,c:1\"}"};
+    static const struct {
+        const char *name, *text;
+    } rows[] = {
+        {"no text", ""},
+        {"not an object", "7"},
+        {"numbers instead of texts", "{\"id\":7,\"address\":7}"},
+        {"a short ID and an empty address", "{\"id\":\"short\",\"address\":\"\"}"},
+        {"a URL", "{\"address\":\"https://b:1\"}"},
+        {"no port", "{\"address\":\"b\"}"},
+        {"a path with dots", "{\"address\":\"b:1/../c\"}"},
+        {"two addresses", "{\"address\":\"b:1,c:1\"}"},
+    };
 
-    struct volume_facts facts;
-    volumes_read(&facts, texts[_i]);
-    ck_assert_str_eq(facts.id, "");
-    ck_assert_str_eq(facts.address, "");
-    ck_assert(!facts.removed && !facts.draining);
+    FOR_EACH (row, rows) {
+        struct volume_facts facts;
+        volumes_read(&facts, row->text);
+
+        ck_row(strcmp(facts.id, "") == 0);
+        ck_row(strcmp(facts.address, "") == 0);
+        ck_row(!facts.removed);
+        ck_row(!facts.draining);
+    }
 }
 END_TEST
 
@@ -105,55 +137,78 @@ END_TEST
 /* A request carries the ID of the volume that it is meant for, if that is known. */
 START_TEST(a_request_carries_the_id_of_its_volume)
 {
-    char field[VOLUMES_HEADER];
+    char header[VOLUMES_HEADER];
     size_t batch_base;
     struct buf text = BUF_INIT;
 
-    const char *said = volumes_reach(volumes, "a:1/sv01", &text, field, &batch_base);
-    ck_assert_ptr_eq(said, field);
-    ck_assert_str_eq(said, "Larder-Identity: " ID_A);
+    const char *returned = volumes_reach(volumes, "a:1/sv01", &text, header, &batch_base);
+    ck_assert_ptr_eq(returned, header);
+    ck_assert_str_eq(returned, "Larder-Identity: " ID_A);
     ck_assert_str_eq(buf_text(&text), "x:1/deep/sv01");
-
-    /* A volume without an ID and an unknown volume get no header. */
-    add("plain:1", "", "");
-    buf_clear(&text);
-    ck_assert_ptr_null(volumes_reach(volumes, "plain:1/sv01", &text, field, &batch_base));
-    ck_assert_ptr_null(volumes_reach(volumes, "nobody:1", &text, field, &batch_base));
-    ck_assert_str_eq(buf_text(&text), "plain:1/sv01nobody:1");
     buf_free(&text);
 }
 END_TEST
 
-START_TEST(a_volume_is_found_by_name_and_then_by_address)
+START_TEST(a_request_to_a_volume_without_a_known_id_has_no_header)
 {
-    /* A name takes precedence over another volume's address. */
-    ck_assert(volumes_find(volumes, "a:1", name));
-    ck_assert_str_eq(name, "a:1"); /* It is not b:1, which has this address. */
-    ck_assert(volumes_at(volumes, "a:1", name));
-    ck_assert_str_eq(name, "b:1");
+    add("plain:1", NO_ID, AT_ITS_NAME);
+    char header[VOLUMES_HEADER];
+    size_t batch_base;
+    SCOPED_BUF text = BUF_INIT;
 
-    /* Otherwise, the complete address finds the volume. */
-    ck_assert(volumes_find(volumes, "x:1/deep", name));
-    ck_assert_str_eq(name, "a:1");
-    ck_assert(!volumes_find(volumes, "x:1", name));
+    ck_assert_ptr_null(volumes_reach(volumes, "plain:1/sv01", &text, header, &batch_base));
+    ck_assert_str_eq(buf_text(&text), "plain:1/sv01");
 
-    /* A removed volume is found neither by its name, nor by its address or ID. */
-    mark_removed("a:1");
-    ck_assert(volumes_find(volumes, "a:1", name));
-    ck_assert_str_eq(name, "b:1");
-    ck_assert(!volumes_find(volumes, "x:1/deep", name));
-    ck_assert(!volumes_with_id(volumes, ID_A, name));
+    /* This volume is not in the table. Its address is appended to the text. */
+    ck_assert_ptr_null(volumes_reach(volumes, "nobody:1", &text, header, &batch_base));
+    ck_assert_str_eq(buf_text(&text), "plain:1/sv01nobody:1");
 }
 END_TEST
 
-START_TEST(identities_find_their_volume)
+START_TEST(a_name_takes_precedence_over_the_address_of_another_volume)
 {
-    ck_assert(volumes_with_id(volumes, ID_B, name));
-    ck_assert_str_eq(name, "a:1/sub");
+    ck_assert(volumes_find(volumes, "a:1", found));
+    ck_assert_str_eq(found, "a:1"); /* It is not b:1, which has this address. */
+
+    /* volumes_at() searches only the addresses. */
+    ck_assert(volumes_at(volumes, "a:1", found));
+    ck_assert_str_eq(found, "b:1");
+}
+END_TEST
+
+START_TEST(only_a_complete_address_finds_a_volume)
+{
+    ck_assert(volumes_find(volumes, "x:1/deep", found));
+    ck_assert_str_eq(found, "a:1");
+    ck_assert(!volumes_find(volumes, "x:1", found));
+}
+END_TEST
+
+START_TEST(a_removed_volume_is_not_found_by_its_name_address_or_id)
+{
     mark_removed("a:1");
-    add("c:1", ID_A, ""); /* The removed volume has returned under another name. */
-    ck_assert(volumes_with_id(volumes, ID_A, name));
-    ck_assert_str_eq(name, "c:1");
+
+    ck_assert(volumes_find(volumes, "a:1", found));
+    ck_assert_str_eq(found, "b:1");
+    ck_assert(!volumes_find(volumes, "x:1/deep", found));
+    ck_assert(!volumes_with_id(volumes, ID_A, found));
+}
+END_TEST
+
+START_TEST(an_id_finds_its_volume)
+{
+    ck_assert(volumes_with_id(volumes, ID_B, found));
+    ck_assert_str_eq(found, "a:1/sub");
+}
+END_TEST
+
+START_TEST(an_id_finds_a_removed_volume_that_has_returned_under_another_name)
+{
+    mark_removed("a:1");
+    add("c:1", ID_A, AT_ITS_NAME);
+
+    ck_assert(volumes_with_id(volumes, ID_A, found));
+    ck_assert_str_eq(found, "c:1");
 }
 END_TEST
 
@@ -161,53 +216,68 @@ END_TEST
 START_TEST(a_moved_volume_is_unknown_until_its_new_address_responds)
 {
     struct volume_facts facts;
-    struct volume_report report = {.address = "a:1/sub"};
-    (void)volumes_checked(volumes, 1, &report); /* Volume 1 misses its first health check. */
+    const size_t number = 1; /* The position of "a:1/sub" in the table. */
+    struct volume_report report = {.address = "a:1/sub", .responded = false};
+    (void)volumes_checked(volumes, number, &report);
     ck_assert_int_eq(volumes_state(volumes, "a:1/sub"), VOLUME_DOWN);
 
     /* A new address resets the state. */
     (void)volumes_facts(volumes, "a:1/sub", &facts);
-    memcpy(facts.address, "y:1", 4);
+    memcpy(facts.address, "y:1", sizeof "y:1");
     ck_assert_int_eq(volumes_set(volumes, "a:1/sub", &facts), ST_OK);
     ck_assert_int_eq(volumes_state(volumes, "a:1/sub"), VOLUME_UNKNOWN);
 
+    /* Another server responds at the old address. */
     report.responded = true;
     memcpy(report.id, ID_A, sizeof report.id);
-    (void)volumes_checked(volumes, 1, &report); /* Another server has the old address now. */
+    (void)volumes_checked(volumes, number, &report);
     ck_assert_int_eq(volumes_state(volumes, "a:1/sub"), VOLUME_UNKNOWN);
 
     /* Only a response from the new address counts. */
     report = (struct volume_report){.address = "y:1", .responded = true};
     memcpy(report.id, ID_B, sizeof report.id);
-    (void)volumes_checked(volumes, 1, &report);
+    (void)volumes_checked(volumes, number, &report);
     ck_assert_int_eq(volumes_state(volumes, "a:1/sub"), VOLUME_UP);
 }
 END_TEST
 
 /* The loss count rises when replicas cease to count, which makes the master search the index for
  * the affected keys. */
-START_TEST(a_drain_and_a_removal_raise_the_loss_count)
+START_TEST(unchanged_facts_do_not_raise_the_loss_count)
 {
-    struct volume_facts facts;
     uint64_t loss_count = volumes_loss_count(volumes);
-    (void)volumes_facts(volumes, "b:1", &facts);
-    ck_assert_int_eq(volumes_set(volumes, "b:1", &facts), ST_OK);
-    ck_assert_uint_eq(volumes_loss_count(volumes), loss_count); /* Nothing has changed. */
+    struct volume_facts facts;
+    ck_assert(volumes_facts(volumes, "b:1", &facts));
 
-    /* A drain counts as a loss. */
-    facts.draining = true;
     ck_assert_int_eq(volumes_set(volumes, "b:1", &facts), ST_OK);
+
+    ck_assert_uint_eq(volumes_loss_count(volumes), loss_count);
+}
+END_TEST
+
+START_TEST(a_drain_raises_the_loss_count)
+{
+    uint64_t loss_count = volumes_loss_count(volumes);
+
+    mark_draining("b:1");
+
     ck_assert_uint_gt(volumes_loss_count(volumes), loss_count);
     ck_assert(!volumes_keeps(volumes, "b:1/sv00"));
-
-    loss_count = volumes_loss_count(volumes);
-    (void)volumes_facts(volumes, "b:1", &facts);
+    struct volume_facts facts;
+    ck_assert(volumes_facts(volumes, "b:1", &facts));
     ck_assert_uint_eq(facts.drain_changes, 1);
+}
+END_TEST
 
-    /* A removal counts as a loss too. */
+START_TEST(a_removal_raises_the_loss_count_and_ends_the_membership)
+{
+    mark_draining("b:1");
+    uint64_t loss_count = volumes_loss_count(volumes);
+
     mark_removed("a:1/sub");
+
     ck_assert_uint_gt(volumes_loss_count(volumes), loss_count);
-    ck_assert_uint_eq(volumes_members(volumes), 2);
+    ck_assert_uint_eq(volumes_members(volumes), 2); /* "a:1" and the draining "b:1". */
 }
 END_TEST
 
@@ -215,26 +285,28 @@ END_TEST
 START_TEST(no_replica_is_wanted_on_a_draining_volume)
 {
     struct key key;
-    struct ranked *all, *list;
-    size_t all_count, count;
-    struct volume_facts facts;
     ck_assert_int_eq(key_from_bytes(&key, "/k", 2), ST_OK);
+    struct ranked *all;
+    size_t all_count;
     ck_assert_int_eq(volumes_rank(volumes, &key, &all, &all_count), ST_OK);
     ck_assert_uint_eq(all_count, 3);
 
     /* Drain the volume that ranks first. */
+    const char *disk = strrchr(all[0].location, '/');
+    int name_len = (int)(disk - all[0].location);
     char first[VOLUME_NAME_MAX + 1];
-    (void)snprintf(first, sizeof first, "%.*s",
-                   (int)(strrchr(all[0].location, '/') - all[0].location), all[0].location);
-    (void)volumes_facts(volumes, first, &facts);
-    facts.draining = true;
-    ck_assert_int_eq(volumes_set(volumes, first, &facts), ST_OK);
+    (void)snprintf(first, sizeof first, "%.*s", name_len, all[0].location);
+    mark_draining(first);
 
-    /* The other volumes move up, and the list may be shorter than requested. */
+    /* A single replica now belongs on the volume that ranked second. */
+    struct ranked *list;
+    size_t count;
     ck_assert_int_eq(volumes_wanted(volumes, &key, 1, &list, &count), ST_OK);
     ck_assert_uint_eq(count, 1);
     ck_assert_str_eq(list[0].location, all[1].location);
     free(list);
+
+    /* Only two of three replicas have a place. */
     ck_assert_int_eq(volumes_wanted(volumes, &key, 3, &list, &count), ST_OK);
     ck_assert_uint_eq(count, 2);
     ck_assert_str_eq(list[1].location, all[2].location);
@@ -246,15 +318,22 @@ END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{stored_facts_are_written_as_they_were_read, 4},
-                                   {invalid_facts_are_ignored, 8},
-                                   {locations_are_reached_at_addresses, 1},
-                                   {a_request_carries_the_id_of_its_volume, 1},
-                                   {a_volume_is_found_by_name_and_then_by_address, 1},
-                                   {identities_find_their_volume, 1},
-                                   {a_moved_volume_is_unknown_until_its_new_address_responds, 1},
-                                   {a_drain_and_a_removal_raise_the_loss_count, 1},
-                                   {no_replica_is_wanted_on_a_draining_volume, 1},
-                                   {NULL, 0}};
+    const struct played tests[] = {
+        {stored_facts_are_written_as_they_were_read, 1},
+        {invalid_facts_are_ignored, 1},
+        {locations_are_reached_at_addresses, 1},
+        {a_request_carries_the_id_of_its_volume, 1},
+        {a_request_to_a_volume_without_a_known_id_has_no_header, 1},
+        {a_name_takes_precedence_over_the_address_of_another_volume, 1},
+        {only_a_complete_address_finds_a_volume, 1},
+        {a_removed_volume_is_not_found_by_its_name_address_or_id, 1},
+        {an_id_finds_its_volume, 1},
+        {an_id_finds_a_removed_volume_that_has_returned_under_another_name, 1},
+        {a_moved_volume_is_unknown_until_its_new_address_responds, 1},
+        {unchanged_facts_do_not_raise_the_loss_count, 1},
+        {a_drain_raises_the_loss_count, 1},
+        {a_removal_raises_the_loss_count_and_ends_the_membership, 1},
+        {no_replica_is_wanted_on_a_draining_volume, 1},
+        {NULL, 0}};
     return play_all("master_volumes_facts", tests, setup, teardown);
 }

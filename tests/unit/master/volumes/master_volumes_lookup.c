@@ -13,97 +13,162 @@
 
 #include "tests/unit/master/volumes/volumes_fixture.h"
 
-/* A memo saves computing the placement, but only while the result would be the same. */
-START_TEST(a_memo_holds_until_a_volume_is_drained_or_added)
+enum { VOLUME_A = 0 }; /* The number of "a:1". */
+enum { RESULT_BIT = 1, REPLICAS_MAX = 2 };
+
+/* Where the replicas of the fixture's key are. The key should have just so many. */
+struct placement {
+    const char *locations[REPLICAS_MAX];
+    size_t count;
+};
+
+static bool is_well_placed(const struct placement *at, uint64_t *memo)
+{
+    struct replica_status replicas[REPLICAS_MAX];
+    SCOPED_BUF text = BUF_INIT;
+    return volumes_lookup(volumes, &key, at->count, at->locations, at->count, &text, replicas,
+                          memo);
+}
+
+static uint64_t memo_for(const struct placement *at)
+{
+    return volumes_balance_memo(volumes, &key, at->count, at->locations, at->count);
+}
+
+static uint64_t without_result(uint64_t memo)
+{
+    return memo & ~(uint64_t)RESULT_BIT;
+}
+
+static const char *const names[] = {"a:1", "b:1", "b:1/sub"};
+
+/* Ranks the volumes for the key, and returns the two locations where its replicas belong. The
+ * result points into `ranked`. */
+static struct placement best_placement(struct location ranked[3])
+{
+    const unsigned disks_per_volume = 3;
+    ck_assert_int_eq(placement_rank(&key, names, 3, disks_per_volume, ranked), ST_OK);
+    return (struct placement){.locations = {ranked[0].name, ranked[1].name}, .count = 2};
+}
+
+static void set_draining(const char *name, bool draining)
+{
+    struct volume_facts facts;
+    ck_assert(volumes_facts(volumes, name, &facts));
+    facts.draining = draining;
+    ck_assert_int_eq(volumes_set(volumes, name, &facts), ST_OK);
+}
+
+START_TEST(a_lookup_fills_the_memo_and_then_trusts_it)
 {
     struct location ranked[3];
-    const char *const names[] = {"a:1", "b:1", "b:1/sub"};
-    ck_assert_int_eq(placement_rank(&key, names, 3, 3, ranked), ST_OK);
-    const char *const locations[] = {ranked[0].name, ranked[1].name};
-    struct replica_status copies[2];
-    struct buf text = BUF_INIT;
+    const struct placement at = best_placement(ranked);
+
     uint64_t memo = 0;
+    ck_assert(is_well_placed(&at, &memo));
+    const uint64_t first_memo = memo;
+    ck_assert_uint_ne(first_memo, 0);
+    ck_assert_uint_eq(memo_for(&at), first_memo);
 
-    /* The two replicas are on the volumes that rank first. */
-    ck_assert(volumes_lookup(volumes, &key, 2, locations, 2, &text, copies, &memo));
-    uint64_t first = memo;
-    ck_assert_uint_ne(first, 0);
-    ck_assert_uint_eq(volumes_balance_memo(volumes, &key, 2, locations, 2), first);
-    ck_assert(volumes_lookup(volumes, &key, 2, locations, 2, &text, copies, &memo));
-    ck_assert_uint_eq(memo, first);
-    memo ^= 1; /* The lookup trusts the memo, even a wrong one. */
-    ck_assert(!volumes_lookup(volumes, &key, 2, locations, 2, &text, copies, &memo));
+    /* A second lookup leaves the memo unchanged. */
+    ck_assert(is_well_placed(&at, &memo));
+    ck_assert_uint_eq(memo, first_memo);
 
-    /* Draining one of those volumes outdates the memo, and ending the drain restores it. */
-    struct volume_facts facts;
-    ck_assert(volumes_facts(volumes, names[ranked[0].volume], &facts));
-    facts.draining = true;
-    ck_assert_int_eq(volumes_set(volumes, names[ranked[0].volume], &facts), ST_OK);
-    memo = first;
-    ck_assert(!volumes_lookup(volumes, &key, 2, locations, 2, &text, copies, &memo));
-    ck_assert_uint_ne(memo, first);
-    facts.draining = false;
-    ck_assert_int_eq(volumes_set(volumes, names[ranked[0].volume], &facts), ST_OK);
-    ck_assert(volumes_lookup(volumes, &key, 2, locations, 2, &text, copies, &memo));
-    ck_assert_uint_eq(memo, first);
-
-    /* A new volume outdates the memo too, whatever the result is. */
-    add("new:1", NULL);
-    (void)volumes_lookup(volumes, &key, 2, locations, 2, &text, copies, &memo);
-    ck_assert_uint_ne(memo >> 1, first >> 1);
-
-    buf_free(&text);
+    /* A wrong result in the memo is returned, which shows that nothing is computed again. */
+    memo ^= RESULT_BIT;
+    ck_assert(!is_well_placed(&at, &memo));
 }
 END_TEST
 
-static uint64_t current_memo(void)
+START_TEST(a_drain_outdates_the_memo_until_the_drain_ends)
 {
-    const char *const locations[] = {"a:1/sv00"};
-    return volumes_balance_memo(volumes, &key, 1, locations, 1);
-}
+    struct location ranked[3];
+    const struct placement at = best_placement(ranked);
+    const char *first_volume = names[ranked[0].volume];
+    const uint64_t first_memo = memo_for(&at);
+    uint64_t memo = first_memo;
+    ck_assert(is_well_placed(&at, &memo));
 
-START_TEST(a_memo_changes_if_one_of_many_volumes_is_lost_or_foreign)
+    set_draining(first_volume, true);
+    ck_assert(!is_well_placed(&at, &memo));
+    ck_assert_uint_ne(memo, first_memo);
+
+    set_draining(first_volume, false);
+    ck_assert(is_well_placed(&at, &memo));
+    ck_assert_uint_eq(memo, first_memo);
+}
+END_TEST
+
+START_TEST(a_new_volume_outdates_the_memo)
 {
-    const char *const locations[] = {"n199:1/sv00"};
-    struct replica_status copy;
-    struct buf text = BUF_INIT;
+    struct location ranked[3];
+    const struct placement at = best_placement(ranked);
+    const uint64_t first_memo = memo_for(&at);
+    uint64_t memo = first_memo;
+
+    add("new:1", NULL);
+    (void)is_well_placed(&at, &memo);
+
+    ck_assert_uint_ne(without_result(memo), without_result(first_memo));
+}
+END_TEST
+
+static void add_200_volumes(void)
+{
     for (int i = 0; i < 200; i++) {
         char name[16];
         (void)snprintf(name, sizeof name, "n%d:1", i);
         add(name, NULL);
     }
+}
 
-    /* With 203 volumes, the memo is still used: the lookup returns a result that was flipped in
-     * it. */
-    uint64_t memo = volumes_balance_memo(volumes, &key, 1, locations, 1) ^ 1;
-    bool planted = memo & 1;
-    ck_assert(volumes_lookup(volumes, &key, 1, locations, 1, &text, &copy, &memo) == planted);
-    buf_free(&text);
+START_TEST(the_memo_is_still_used_with_many_volumes)
+{
+    add_200_volumes();
+    const struct placement at = {.locations = {"n199:1/sv00"}, .count = 1};
 
-    (void)checked(0, ID_A);
-    uint64_t up = current_memo();
+    /* The lookup can return the wrong result only by taking it from the memo. */
+    uint64_t memo = memo_for(&at) ^ RESULT_BIT;
+    bool wrong_result = memo & RESULT_BIT;
+
+    ck_assert(is_well_placed(&at, &memo) == wrong_result);
+}
+END_TEST
+
+START_TEST(a_memo_changes_if_one_of_many_volumes_is_lost_or_foreign)
+{
+    add_200_volumes();
+    const struct placement at = {.locations = {"a:1/sv00"}, .count = 1};
+    (void)checked(VOLUME_A, ID_A);
+    const uint64_t while_up = memo_for(&at);
+
+    /* A volume that is only down keeps its replicas. */
     volumes_failed(volumes, "a:1/sv00");
-    ck_assert_uint_eq(current_memo(), up); /* A volume that is only down keeps its replicas. */
+    ck_assert_uint_eq(memo_for(&at), while_up);
 
-    /* After ten minutes down, volumes_loss_count() marks the volume as lost, until it responds. */
+    /* Once it has been down for over ten minutes, volumes_loss_count() marks it as lost. */
     fake_now += 1000000000;
     (void)!volumes_loss_count(volumes);
-    ck_assert_uint_ne(current_memo() >> 1, up >> 1);
-    (void)checked(0, ID_A);
-    ck_assert_uint_eq(current_memo(), up);
-    (void)checked(0, ID_B); /* Another ID makes the volume foreign, so its replicas do not count. */
-    ck_assert_uint_ne(current_memo() >> 1, up >> 1);
+    ck_assert_uint_ne(without_result(memo_for(&at)), without_result(while_up));
+
+    /* It counts again when it responds. */
+    (void)checked(VOLUME_A, ID_A);
+    ck_assert_uint_eq(memo_for(&at), while_up);
+
+    /* Another ID makes the volume foreign, so its replicas do not count. */
+    (void)checked(VOLUME_A, ID_B);
+    ck_assert_uint_ne(without_result(memo_for(&at)), without_result(while_up));
 }
 END_TEST
 
 START_TEST(a_volume_is_slow_while_its_health_check_is_late)
 {
-    (void)checked(0, ID_A);
+    (void)checked(VOLUME_A, ID_A);
     fake_now += 5000; /* No health check was pending meanwhile. */
     ck_assert(!hesitates("a:1/sv00"));
 
     /* A volume hesitates once a health check has been pending for 250 ms. */
-    volumes_check_started(volumes, 0);
+    volumes_check_started(volumes, VOLUME_A);
     fake_now += 249;
     ck_assert(!hesitates("a:1/sv00"));
     fake_now += 1;
@@ -113,14 +178,17 @@ START_TEST(a_volume_is_slow_while_its_health_check_is_late)
     ck_state("a:1", VOLUME_UP); /* The volume still counts as up. */
 
     /* Its response ends that. */
-    (void)checked(0, ID_A);
+    (void)checked(VOLUME_A, ID_A);
     ck_assert(!hesitates("a:1/sv00"));
 }
 END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{a_memo_holds_until_a_volume_is_drained_or_added, 1},
+    const struct played tests[] = {{a_lookup_fills_the_memo_and_then_trusts_it, 1},
+                                   {a_drain_outdates_the_memo_until_the_drain_ends, 1},
+                                   {a_new_volume_outdates_the_memo, 1},
+                                   {the_memo_is_still_used_with_many_volumes, 1},
                                    {a_memo_changes_if_one_of_many_volumes_is_lost_or_foreign, 1},
                                    {a_volume_is_slow_while_its_health_check_is_late, 1},
                                    {NULL, 0}};

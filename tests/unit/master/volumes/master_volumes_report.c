@@ -10,53 +10,82 @@
 #include "common/base/json.h"
 #include "tests/unit/master/volumes/volumes_fixture.h"
 
-START_TEST(volumes_are_counted_by_their_state)
+enum { VOLUME_A, VOLUME_B, VOLUME_B_SUB };
+
+START_TEST(unchecked_volumes_count_as_writable)
 {
     size_t writable;
-    size_t seen;
+    size_t checked_count;
     size_t full;
 
-    volumes_count_states(volumes, &writable, &seen, &full);
-    ck_assert_uint_eq(writable, 3); /* Unchecked volumes count as writable. */
-    ck_assert_uint_eq(seen, 0);
+    volumes_count_states(volumes, &writable, &checked_count, &full);
 
-    /* The counts follow the health checks. Volume 0 is down, and volume 1 is still writable,
-     * because only one of its disks is full. */
-    (void)checked(0, NULL);
-    checked_subvolume(1, "sv00", VOLUME_FULL);
-    volumes_count_states(volumes, &writable, &seen, &full);
+    ck_assert_uint_eq(writable, 3);
+    ck_assert_uint_eq(checked_count, 0);
+}
+END_TEST
+
+START_TEST(a_volume_with_a_full_disk_is_writable_but_a_volume_that_is_down_is_not)
+{
+    (void)checked(VOLUME_A, NULL);
+    checked_subvolume(VOLUME_B, "sv00", VOLUME_FULL);
+
+    size_t writable;
+    size_t checked_count;
+    size_t full;
+    volumes_count_states(volumes, &writable, &checked_count, &full);
+
     ck_assert_uint_eq(writable, 2);
-    ck_assert_uint_eq(seen, 2);
+    ck_assert_uint_eq(checked_count, 2);
     ck_assert_uint_eq(full, 1);
 }
 END_TEST
 
-START_TEST(the_json_and_the_metrics_show_states_and_errors)
+/* Leaves "a:1" up, "b:1" with a full disk whose name needs escaping, and "b:1/sub" with an error.
+ */
+static void give_each_volume_another_state(void)
 {
-    struct buf text = BUF_INIT;
-    (void)checked(0, ID_A);
-    checked_subvolume(1, "sv\"00", VOLUME_FULL);
+    (void)checked(VOLUME_A, ID_A);
+    checked_subvolume(VOLUME_B, "sv\"00", VOLUME_FULL);
     volumes_failed(volumes, "b:1/sub/sv00");
+}
 
-    /* The JSON has each volume's details, and escapes a disk's name. */
-    volumes_json(volumes, false, &text);
+START_TEST(the_json_shows_states_and_errors)
+{
+    give_each_volume_another_state();
+
+    SCOPED_BUF text = BUF_INIT;
+    const bool needs_encryption = false;
+    volumes_json(volumes, needs_encryption, &text);
+
     struct json *json = json_parse(buf_text(&text), text.len, NULL);
     const struct json *list = json_member(json, "volumes");
     ck_assert_uint_eq(json_count(list), 3);
-    const struct json *first = json_item(list, 0);
+
+    const struct json *first = json_item(list, VOLUME_A);
     ck_assert_str_eq(json_text(json_member(first, "name")), "a:1");
     ck_assert_str_eq(json_text(json_member(first, "address")), "a:1");
     ck_assert_str_eq(json_text(json_member(first, "id")), ID_A);
     ck_assert_str_eq(json_text(json_member(first, "state")), "up");
     ck_assert_str_eq(json_text(json_member(first, "kind")), "larder");
-    const struct json *sub = json_member(json_member(json_item(list, 1), "subvolumes"), "sv\"00");
-    ck_assert_str_eq(json_text(json_member(sub, "state")), "full");
-    ck_assert_int_eq(json_int(json_member(json_item(list, 2), "errors"), -1), 1);
-    json_free(json);
 
-    /* The metrics show the same states and errors. */
-    buf_clear(&text);
+    const struct json *disks = json_member(json_item(list, VOLUME_B), "subvolumes");
+    const struct json *full_disk = json_member(disks, "sv\"00");
+    ck_assert_str_eq(json_text(json_member(full_disk, "state")), "full");
+
+    const struct json *errors = json_member(json_item(list, VOLUME_B_SUB), "errors");
+    ck_assert_int_eq(json_int(errors, -1), 1);
+    json_free(json);
+}
+END_TEST
+
+START_TEST(the_metrics_show_states_and_errors)
+{
+    give_each_volume_another_state();
+
+    struct buf text = BUF_INIT;
     volumes_metrics(volumes, &text);
+
     ck_assert(strstr(buf_text(&text), "larder_volume_up{volume=\"a:1\"} 1\n") != NULL);
     ck_assert(strstr(buf_text(&text), "larder_volume_up{volume=\"b:1/sub\"} 0\n") != NULL);
     ck_assert(strstr(buf_text(&text), "larder_volume_errors_total{volume=\"b:1/sub\"} 1\n") !=
@@ -65,51 +94,85 @@ START_TEST(the_json_and_the_metrics_show_states_and_errors)
 }
 END_TEST
 
-/* Records a health check in which volume `i` says whether its disks are encrypted. A foreign server
- * is one that is not the expected volume. */
-static void declare(size_t i, bool encrypted, bool foreign)
+/* Records a health check in which a volume says whether its disks are encrypted. */
+static void declare_encrypted(size_t volume, bool encrypted)
 {
-    struct volume_report report = {.address = volumes_name(volumes, i),
-                                   .responded = true,
-                                   .encrypted = encrypted,
-                                   .foreign = foreign};
-    (void)volumes_checked(volumes, i, &report);
+    struct volume_report report = {
+        .address = volumes_name(volumes, volume), .responded = true, .encrypted = encrypted};
+    (void)volumes_checked(volumes, volume, &report);
 }
 
-START_TEST(every_member_must_declare_encryption)
+static void declare_all_encrypted(void)
 {
-    struct volume_facts facts;
-
-    declare(0, true, false);
-    declare(1, true, false);
-    ck_assert(!volumes_all_encrypted(volumes));
-    declare(2, true, true); /* A foreign server does not speak for the volume. */
-    ck_assert(!volumes_all_encrypted(volumes));
-
-    /* A volume's declaration still counts while it is down. */
-    declare(2, true, false);
-    volumes_failed(volumes, "a:1");
+    declare_encrypted(VOLUME_A, true);
+    declare_encrypted(VOLUME_B, true);
+    declare_encrypted(VOLUME_B_SUB, true);
     ck_assert(volumes_all_encrypted(volumes));
+}
 
-    /* A new member must declare encryption too, unless it is removed. */
+START_TEST(every_volume_must_declare_encryption_itself)
+{
+    declare_encrypted(VOLUME_A, true);
+    declare_encrypted(VOLUME_B, true);
+    ck_assert(!volumes_all_encrypted(volumes));
+
+    /* A foreign server, which has the volume's address but is not that volume, does not count. */
+    struct volume_report foreign = {
+        .address = "b:1/sub", .responded = true, .encrypted = true, .foreign = true};
+    (void)volumes_checked(volumes, VOLUME_B_SUB, &foreign);
+    ck_assert(!volumes_all_encrypted(volumes));
+
+    declare_encrypted(VOLUME_B_SUB, true);
+    ck_assert(volumes_all_encrypted(volumes));
+}
+END_TEST
+
+START_TEST(a_declaration_still_counts_while_its_volume_is_down)
+{
+    declare_all_encrypted();
+
+    volumes_failed(volumes, "a:1");
+
+    ck_assert(volumes_all_encrypted(volumes));
+}
+END_TEST
+
+START_TEST(a_new_volume_must_declare_encryption_unless_it_is_removed)
+{
+    declare_all_encrypted();
+
+    struct volume_facts facts;
     ck_assert(!volumes_facts(volumes, "new:1", &facts));
     ck_assert_int_eq(volumes_set(volumes, "new:1", &facts), ST_OK);
     ck_assert(!volumes_all_encrypted(volumes));
+
     facts.removed = true;
     ck_assert_int_eq(volumes_set(volumes, "new:1", &facts), ST_OK);
     ck_assert(volumes_all_encrypted(volumes));
+}
+END_TEST
 
-    /* A declaration can be withdrawn. */
-    declare(0, false, false);
+START_TEST(a_declaration_can_be_withdrawn)
+{
+    declare_all_encrypted();
+
+    declare_encrypted(VOLUME_A, false);
+
     ck_assert(!volumes_all_encrypted(volumes));
 }
 END_TEST
 
 int main(void)
 {
-    const struct played tests[] = {{volumes_are_counted_by_their_state, 1},
-                                   {the_json_and_the_metrics_show_states_and_errors, 1},
-                                   {every_member_must_declare_encryption, 1},
-                                   {NULL, 0}};
+    const struct played tests[] = {
+        {unchecked_volumes_count_as_writable, 1},
+        {a_volume_with_a_full_disk_is_writable_but_a_volume_that_is_down_is_not, 1},
+        {the_json_shows_states_and_errors, 1},
+        {the_metrics_show_states_and_errors, 1},
+        {every_volume_must_declare_encryption_itself, 1},
+        {a_declaration_still_counts_while_its_volume_is_down, 1},
+        {a_new_volume_must_declare_encryption_unless_it_is_removed, 1},
+        {a_declaration_can_be_withdrawn, 1},
+        {NULL, 0}};
     return play_all("master_volumes_report", tests, three_volumes, no_volumes);
 }
