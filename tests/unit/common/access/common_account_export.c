@@ -21,19 +21,19 @@
 
 #define IAM(name, details)     name " secret download #+iam " details "\n"
 #define POLICY(name, document) IAM("policy#" name, "document=" document)
-#define GROUP(details)         IAM("policy#group#g", details)
-#define USER                   IAM("ann", "policies=p")
-#define MEMBER                 IAM("ann", "policies= groups=g")
-#define JOB                    IAM("job", "parent=ann")
-#define ROOT(secret)           "ann " secret " admin #+keys #root-user\n"
+#define GROUP_G(details)       IAM("policy#group#g", details)
+#define ANN_WITH_POLICY_P      IAM("ann", "policies=p")
+#define ANN_IN_GROUP_G         IAM("ann", "policies= groups=g")
+#define JOB_OF_ANN             IAM("job", "parent=ann")
+#define ANN_AS_ROOT(secret)    "ann " secret " admin #+keys #root-user\n"
 #define GUARD                  EXPORT_GUARD "the Deny of docs\n"
 
 static void load(struct account_table *table, const char *lines)
 {
     SCOPED_BUF text = BUF_INIT, why = BUF_INIT;
     buf_adds(&text, lines);
-    enum status st = account_merge(table, &text, SOURCE_SEPARATE, &why);
-    ck_assert_msg(!st, "%s", buf_text(&why));
+    enum status status = account_merge(table, &text, SOURCE_SEPARATE, &why);
+    ck_assert_msg(status == ST_OK, "%s", buf_text(&why));
 }
 
 /* Exports a store that has these lines and a sign-in secret. Every secret key that an export must
@@ -48,13 +48,13 @@ static void export_lines(const char *lines, struct buf *file)
 }
 
 /* Appends the names that were added, and frees the table. Its earlier entries must not change. */
-static enum status run_import(struct account_import import, struct account_table *table,
-                              struct buf *names)
+static enum status import_and_free_table(struct account_import import, struct account_table *table,
+                                         struct buf *names)
 {
     SCOPED_BUF why = BUF_INIT, before = BUF_INIT, after = BUF_INIT;
     account_table_add_lines(table, false, &before);
 
-    enum status st = account_import(&import, table, &why);
+    enum status status = account_import(&import, table, &why);
     for (const struct account_entry *entry = import.added.first; entry; entry = entry->next)
         buf_addf(names, "%s%s", names->len ? " " : "", entry->name);
 
@@ -62,55 +62,79 @@ static enum status run_import(struct account_import import, struct account_table
     ck_assert(strncmp(buf_text(&before), buf_text(&after), before.len) == 0);
     account_import_clear(&import);
     account_table_free(table);
-    return st;
+    return status;
 }
 
-START_TEST(a_name_must_mean_the_same)
+START_TEST(an_entry_is_imported_only_if_the_names_that_it_uses_mean_the_same)
 {
     static const struct {
-        /* The exported store's lines, the importing store's lines, and the names that are added. */
-        const char *name, *saved, *store, *added;
+        const char *name;
+        const char *saved; /* The lines of the exported store. */
+        const char *store; /* The lines of the importing store. */
+        const char *added; /* The names that the import adds. */
     } rows[] = {
-        {"any order", JOB MEMBER GROUP("policies=p") POLICY("p", "A"), "",
-         "policy#p policy#group#g ann job"},
-        {"an existing access key", "ann secret admin\n", "ann other read\n", ""},
-        {"the same policy", USER POLICY("p", "A"), POLICY("p", "A"), "ann"},
-        {"another policy", JOB USER POLICY("p", "A"), POLICY("p", "B"), ""},
-        {"another dialect", USER POLICY("p", "A"), POLICY("p", "A dialect=minio"), ""},
-        {"a policy that was missing", USER, POLICY("p", "A"), ""},
-        {"a built-in policy", IAM("ann", "policies=readonly"), "", "ann"},
-        {"the store's override", IAM("ann", "policies=readonly"), POLICY("readonly", "A"), ""},
-        {"an override of a used policy", IAM("ann", "policies=readonly") POLICY("readonly", "A"),
-         IAM("bob", "policies=readonly"), ""},
-        {"another group", MEMBER GROUP("policies=readonly"), GROUP("policies=readwrite"), ""},
-        {"a group that was disabled", MEMBER GROUP("policies= status=disabled"), GROUP("policies="),
-         ""},
-        {"another policy of the group", MEMBER GROUP("policies=p") POLICY("p", "A"),
-         GROUP("policies=p") POLICY("p", "B"), ""},
-        {"the same parent", JOB "ann secret read\n", "ann secret read\n", "job"},
-        {"a wider parent", JOB "ann secret read\n", "ann secret admin\n", ""},
-        {"another person", JOB "ann secret read\n", "ann other read\n", ""},
-        {"another policy of the parent", JOB USER POLICY("p", "A"), USER POLICY("p", "B"), ""},
-        {"a new first access key", JOB "ann a admin #+keys\n", "ann b admin #+keys\n", "job"},
-        {"a new root", JOB ROOT("hidden"), ROOT("new"), "job"},
-        {"a parent that is now root", JOB "ann secret read\n", ROOT("new"), ""},
-        {"a parent that was missing", JOB, ROOT("new"), ""},
-        {"the store's orphan", "ann secret read\n", JOB, ""},
+        {"any order", .saved = JOB_OF_ANN ANN_IN_GROUP_G GROUP_G("policies=p") POLICY("p", "A"),
+         .store = "", .added = "policy#p policy#group#g ann job"},
+        {"an existing access key", .saved = "ann secret admin\n", .store = "ann other read\n",
+         .added = ""},
+        {"the same policy", .saved = ANN_WITH_POLICY_P POLICY("p", "A"), .store = POLICY("p", "A"),
+         .added = "ann"},
+        {"another policy", .saved = JOB_OF_ANN ANN_WITH_POLICY_P POLICY("p", "A"),
+         .store = POLICY("p", "B"), .added = ""},
+        {"another dialect", .saved = ANN_WITH_POLICY_P POLICY("p", "A"),
+         .store = POLICY("p", "A dialect=minio"), .added = ""},
+        {"a policy that was missing", .saved = ANN_WITH_POLICY_P, .store = POLICY("p", "A"),
+         .added = ""},
+        {"a built-in policy", .saved = IAM("ann", "policies=readonly"), .store = "",
+         .added = "ann"},
+        {"the store's override", .saved = IAM("ann", "policies=readonly"),
+         .store = POLICY("readonly", "A"), .added = ""},
+        {"an override of a used policy",
+         .saved = IAM("ann", "policies=readonly") POLICY("readonly", "A"),
+         .store = IAM("bob", "policies=readonly"), .added = ""},
+        {"another group", .saved = ANN_IN_GROUP_G GROUP_G("policies=readonly"),
+         .store = GROUP_G("policies=readwrite"), .added = ""},
+        {"a group that was disabled", .saved = ANN_IN_GROUP_G GROUP_G("policies= status=disabled"),
+         .store = GROUP_G("policies="), .added = ""},
+        {"another policy of the group",
+         .saved = ANN_IN_GROUP_G GROUP_G("policies=p") POLICY("p", "A"),
+         .store = GROUP_G("policies=p") POLICY("p", "B"), .added = ""},
+        {"the same parent", .saved = JOB_OF_ANN "ann secret read\n", .store = "ann secret read\n",
+         .added = "job"},
+        {"a wider parent", .saved = JOB_OF_ANN "ann secret read\n", .store = "ann secret admin\n",
+         .added = ""},
+        {"another person", .saved = JOB_OF_ANN "ann secret read\n", .store = "ann other read\n",
+         .added = ""},
+        {"another policy of the parent", .saved = JOB_OF_ANN ANN_WITH_POLICY_P POLICY("p", "A"),
+         .store = ANN_WITH_POLICY_P POLICY("p", "B"), .added = ""},
+        {"a new first access key", .saved = JOB_OF_ANN "ann a admin #+keys\n",
+         .store = "ann b admin #+keys\n", .added = "job"},
+        {"a new root", .saved = JOB_OF_ANN ANN_AS_ROOT("hidden"), .store = ANN_AS_ROOT("new"),
+         .added = "job"},
+        {"a parent that is now root", .saved = JOB_OF_ANN "ann secret read\n",
+         .store = ANN_AS_ROOT("new"), .added = ""},
+        {"a parent that was missing", .saved = JOB_OF_ANN, .store = ANN_AS_ROOT("new"),
+         .added = ""},
+        {"the store's orphan", .saved = "ann secret read\n", .store = JOB_OF_ANN, .added = ""},
         /* A policy that depends on the tags of objects needs --force. */
-        {"tags", USER POLICY("p", "s3:existingobjecttag/a"), "", ""},
+        {"tags", .saved = ANN_WITH_POLICY_P POLICY("p", "s3:existingobjecttag/a"), .store = "",
+         .added = ""},
         /* The export omits the access keys of `larder offsite token`. */
-        {"tokens", "a hidden ciphertext / /admin/offsite\nb hidden write / " RESTORE_KEY_MARK "\n",
-         "", ""},
+        {"tokens",
+         .saved = "a hidden ciphertext / /admin/offsite\nb hidden write / " RESTORE_KEY_MARK "\n",
+         .store = "", .added = ""},
     };
     FOR_EACH (row, rows) {
-        struct account_table table = {0};
-        SCOPED_BUF file = BUF_INIT, added = BUF_INIT;
+        SCOPED_BUF file = BUF_INIT;
         export_lines(row->saved, &file);
         ck_row(!strstr(file.data, "hidden"));
-
+        struct account_table table = {0};
         load(&table, row->store);
-        ck_row(
-            !run_import((struct account_import){.file = &file, .guards = GUARD}, &table, &added));
+
+        const struct account_import import = {.file = &file, .guards = GUARD};
+        SCOPED_BUF added = BUF_INIT;
+        ck_row(import_and_free_table(import, &table, &added) == ST_OK);
+
         ck_row(strcmp(buf_text(&added), row->added) == 0);
     }
 }
@@ -123,14 +147,15 @@ START_TEST(force_overrides_guards_and_tags_but_no_revocation)
     /* The importing store has another guard than the one that the export needs. */
     struct account_import import = {.file = &file, .guards = EXPORT_GUARD "the Deny of docs2\n"};
     export_lines("a secret read\nb secret read\n" POLICY("p", "ExistingObjectTag"), &file);
-    ck_assert_int_eq(run_import(import, &table, &added), ST_CONDITION);
+    ck_assert_int_eq(import_and_free_table(import, &table, &added), ST_CONDITION);
 
     /* The store has removed "a", and has revoked the secret key of "b". */
     load(&table, "a secret read\n");
     account_table_import(&table, "a", NULL);
-    account_table_revoke(&table, "b secret read", true);
+    const bool is_lasting = true;
+    account_table_revoke(&table, "b secret read", is_lasting);
     import.force = true;
-    ck_assert_int_eq(run_import(import, &table, &added), ST_OK);
+    ck_assert_int_eq(import_and_free_table(import, &table, &added), ST_OK);
     ck_assert_str_eq(buf_text(&added), "policy#p");
 }
 END_TEST
@@ -142,17 +167,22 @@ START_TEST(an_export_may_have_any_line_ends_but_must_be_complete)
         struct account_table table = {0};
         SCOPED_BUF original = BUF_INIT, file = BUF_INIT, added = BUF_INIT;
         const struct account_import import = {.file = &file, .guards = GUARD};
-        export_lines(ROOT("hidden") JOB "app secret read /docs/\n", &original);
+        export_lines(ANN_AS_ROOT("hidden") JOB_OF_ANN "app secret read /docs/\n", &original);
 
-        buf_adds(&file, rand_r(&seed) % 2 ? "\xef\xbb\xbf" : "");
-        for (const char *at = original.data; *at; at++)
-            buf_addf(&file, "%s%c", *at == '\n' && rand_r(&seed) % 2 ? "\r" : "", *at);
-        load(&table, ROOT("new"));
-        ck_assert_int_eq(run_import(import, &table, &added), ST_OK);
+        /* An editor may add a byte order mark, and may change any line end to CRLF. */
+        if (rand_r(&seed) % 2)
+            buf_adds(&file, "\xef\xbb\xbf");
+        for (const char *at = original.data; *at; at++) {
+            if (*at == '\n' && rand_r(&seed) % 2)
+                buf_addc(&file, '\r');
+            buf_addc(&file, *at);
+        }
+        load(&table, ANN_AS_ROOT("new"));
+        ck_assert_int_eq(import_and_free_table(import, &table, &added), ST_OK);
 
         /* A truncated file adds nothing, so `added` has only the names from the first import. */
-        buf_truncate(&file, (size_t)rand_r(&seed) % (file.len - 2));
-        ck_assert_int_ne(run_import(import, &table, &added), ST_OK);
+        buf_truncate(&file, (size_t)rand_r(&seed) % (file.len - strlen("\r\n")));
+        ck_assert_int_ne(import_and_free_table(import, &table, &added), ST_OK);
         ck_assert_str_eq(buf_text(&added), "app job");
     }
 }
@@ -160,10 +190,10 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_name_must_mean_the_same,
+    const TTest *const tests[] = {an_entry_is_imported_only_if_the_names_that_it_uses_mean_the_same,
                                   force_overrides_guards_and_tags_but_no_revocation,
                                   an_export_may_have_any_line_ends_but_must_be_complete, NULL};
-    Suite *suite = suite_create("account_export");
+    Suite *suite = suite_create("common_account_export");
     suite_case(suite, "account_export", tests);
     return suite_run(suite);
 }

@@ -6,9 +6,9 @@
  * The entry "policy#NAME" is a policy with its `document`, and "policy#group#NAME" is a group. A
  * table holds a store's lines.
  *
- * Here, each policy's document is one letter. In START, ann has the policy A, and gets B from the
- * group g. Her service account is "job". An override is a stored policy with the name of a built-in
- * policy, such as "readonly".
+ * Here, each policy's document is one letter, so "AB" means the policies a and b. An override is a
+ * stored policy with the name of a built-in policy, such as "readonly". Requests are JSON with ' in
+ * place of each ".
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -22,25 +22,27 @@
 #include "tests/unit/rows.h"
 
 #define IAM " s download #+iam "
+/* The root access key, ann's service account "job", and the policies a and b. */
 #define BASE                                                                                       \
     "root s keys\njob" IAM "parent=ann\npolicy#a" IAM "document=A\npolicy#b" IAM "document=B\n"
-#define ANN   "ann" IAM "policies=a groups=g\n"
-#define GROUP GROUP_ENTRY "g" IAM
-#define START BASE ANN GROUP "policies=b\n"
+#define ANN_IN_G "ann" IAM "policies=a groups=g\n"
+#define GROUP_G  GROUP_ENTRY "g" IAM
+/* ann has the policy a, and gets b from the group g. */
+#define ANN_WITH_A_AND_B BASE ANN_IN_G GROUP_G "policies=b\n"
 
-/* `others` has the user and the group "filed", from a credentials file that no request can change.
- */
-static struct account_table table, others;
-static struct credentials *set;
-static struct buf why;
+static struct account_table table;
+/* The user and the group "filed", from a credentials file that no request can change. */
+static struct account_table others;
+static struct credentials *credentials;
+static struct buf why; /* The reasons for all refusals since the last start. */
 
-static void *parse(const char *document, const char *dialect UNUSED)
+static void *parse_policy(const char *document, const char *dialect UNUSED)
 {
     return strcmp(document, "invalid") == 0 ? NULL : strdup(document);
 }
 
 /* Imports a credentials file. The table's `refused` then has the names that did not follow it. */
-static enum status merge(struct account_table *into, const char *lines)
+static enum status import_into(struct account_table *into, const char *lines)
 {
     SCOPED_BUF file = BUF_INIT;
     buf_adds(&file, lines);
@@ -51,126 +53,188 @@ static enum status merge(struct account_table *into, const char *lines)
     return st;
 }
 
-/* Resets the table to these lines. */
-static enum status start(const char *lines)
+static void import_file(const char *lines)
 {
-    static const struct policy_reader reader = {parse, free};
-    set = set ? set : credentials_new(&reader);
-    account_table_free(&table);
-    buf_clear(&why);
-    ck_assert(!merge(&others, "filed" IAM "policies=\n" GROUP_ENTRY "filed" IAM "policies=\n"));
-    return merge(&table, lines);
+    ck_assert_int_eq(import_into(&table, lines), ST_OK);
 }
 
-/* Applies a request for a group or an account. `members` has ' in place of each ". */
-static bool post(const char *action, const char *members)
+/* Empties the table, and imports these lines. */
+static enum status try_to_start_with(const char *lines)
+{
+    static const struct policy_reader reader = {parse_policy, free};
+    if (!credentials)
+        credentials = credentials_new(&reader);
+    account_table_free(&table);
+    buf_clear(&why);
+
+    const char *filed = "filed" IAM "policies=\n" GROUP_ENTRY "filed" IAM "policies=\n";
+    ck_assert_int_eq(import_into(&others, filed), ST_OK);
+    return import_into(&table, lines);
+}
+
+static void start_with(const char *lines)
+{
+    ck_assert_msg(try_to_start_with(lines) == ST_OK, "%s", buf_text(&why));
+}
+
+static bool apply_group_request(const struct buf *body)
 {
     struct group_change change;
-    struct account_request request = {0};
     struct wire_memory memory = {0};
-    SCOPED_BUF body = BUF_INIT;
-    buf_addf(&body, "{'action':'%s',%s}", action, members);
-    for (char *at; (at = strchr(body.data, '\''));)
-        *at = '"';
-    bool is_group = strstr(members, "'group'");
-    const char *fault = is_group ? group_change_parse(&change, &body, &memory)
-                                 : account_request_parse(&request, &body);
-    buf_adds(&why, fault ? fault : "");
-    bool ok = !fault && !(is_group ? account_groups_apply(&change, &table, &others, &why)
-                                   : account_request_apply(&request, &table, &others, &why));
-    account_overrides_update(&table);
-    account_request_free(&request);
+    bool is_accepted = false;
+    const char *fault = group_change_parse(&change, body, &memory);
+    if (fault)
+        buf_adds(&why, fault);
+    else
+        is_accepted = account_groups_apply(&change, &table, &others, &why) == ST_OK;
     wire_memory_free(&memory);
-    return ok;
+    return is_accepted;
+}
+
+static bool apply_account_request(const struct buf *body)
+{
+    struct account_request request = {0};
+    bool is_accepted = false;
+    const char *fault = account_request_parse(&request, body);
+    if (fault)
+        buf_adds(&why, fault);
+    else
+        is_accepted = account_request_apply(&request, &table, &others, &why) == ST_OK;
+    account_request_free(&request);
+    return is_accepted;
+}
+
+/* Applies a request for a group, an access key or a policy. Returns whether it is accepted. */
+static bool post(const char *action, const char *json_members)
+{
+    SCOPED_BUF body = BUF_INIT;
+    buf_addf(&body, "{'action':'%s',%s}", action, json_members);
+    for (size_t i = 0; i < body.len; i++)
+        if (body.data[i] == '\'')
+            body.data[i] = '"';
+
+    bool is_for_group = strstr(json_members, "'group'") != NULL;
+    bool is_accepted = is_for_group ? apply_group_request(&body) : apply_account_request(&body);
+    account_overrides_update(&table);
+    return is_accepted;
 }
 
 /* Reloads the credentials from the table, and returns this account, or NULL. */
-static struct account *load(const char *name)
+static struct account *reload_account(const char *name)
 {
-    struct account *found;
     SCOPED_BUF lines = BUF_INIT;
     account_table_add_lines(&table, false, &lines);
-    ck_assert(credentials_replace(set, &lines, NULL));
-    return credentials_find(set, name, &found) ? found : NULL;
+    ck_assert(credentials_replace(credentials, &lines, NULL));
+
+    struct account *found;
+    return credentials_find(credentials, name, &found) ? found : NULL;
 }
 
-/* `expected` has the documents of ann's policies, or is "disabled". */
+/* `expected` has the documents of ann's policies, or is "disabled". This also asserts that ann may
+ * not manage access keys. */
 static bool ann_has(const char *expected)
 {
-    struct account *ann = load("ann");
-    SCOPED_BUF documents = BUF_INIT;
-    for (size_t i = 0; account_policy(ann, i); i++)
-        buf_adds(&documents, account_policy(ann, i));
-    bool matches = !strcmp(account_is_disabled(ann) ? "disabled" : buf_text(&documents), expected);
-    ck_assert(!account_may_by_policy(ann, RIGHT_KEYS, "/", 1));
+    struct account *ann = reload_account("ann");
+    ck_assert(!account_may_by_policy(ann, RIGHT_KEYS, "/", strlen("/")));
+
+    SCOPED_BUF actual = BUF_INIT;
+    if (account_is_disabled(ann))
+        buf_adds(&actual, "disabled");
+    else
+        for (size_t i = 0; account_policy(ann, i); i++)
+            buf_adds(&actual, account_policy(ann, i));
     account_release(ann);
-    return matches;
+    return strcmp(buf_text(&actual), expected) == 0;
 }
 
 START_TEST(a_member_gets_the_policies_of_its_groups_or_is_disabled)
 {
     static const struct {
-        const char *name, *lines, *expected; /* `expected` is NULL if the file must be refused. */
+        const char *name, *lines, *expected;
     } rows[] = {
-        {"both", START, "AB"},
-        {"each once", BASE ANN GROUP "policies=b,a\n", "AB"},
-        {"disabled group", BASE ANN GROUP "policies=b status=disabled\n", "A" POLICY_DENY_ALL},
-        {"lost group", BASE ANN, "disabled"},
-        {"lost policy", BASE ANN GROUP "policies=b,c\n", "disabled"},
-        {"invalid policy", BASE ANN GROUP "policies=c\npolicy#c" IAM "document=invalid\n",
+        {"both", ANN_WITH_A_AND_B, "AB"},
+        {"each once", BASE ANN_IN_G GROUP_G "policies=b,a\n", "AB"},
+        {"disabled group", BASE ANN_IN_G GROUP_G "policies=b status=disabled\n",
+         "A" POLICY_DENY_ALL},
+        {"lost group", BASE ANN_IN_G, "disabled"},
+        {"lost policy", BASE ANN_IN_G GROUP_G "policies=b,c\n", "disabled"},
+        {"invalid policy", BASE ANN_IN_G GROUP_G "policies=c\npolicy#c" IAM "document=invalid\n",
          "disabled"},
-        {"lost own policy", BASE "ann" IAM "policies=c groups=g\n" GROUP "policies=b\n",
+        {"lost own policy", BASE "ann" IAM "policies=c groups=g\n" GROUP_G "policies=b\n",
          "disabled"},
         /* Release 1.4.0 knows no groups, so the real details follow "#+groups". The details before
          * that mark are a disguise, with which that release grants nothing. */
         {"narrowed by 1.4.0",
-         "ann" IAM "parent=/groups name=n document=D #+groups policies= groups=g\n" GROUP
+         "ann" IAM "parent=/groups name=n document=D #+groups policies= groups=g\n" GROUP_G
          "policies=\n",
          "disabled"},
         {"only a comment", BASE "ann" IAM "policies=a #+groups are planned\n", "A"},
         {"no disguise", BASE "ann" IAM "policies=a #+groups groups=g\n", "disabled"},
         {"no details", "ann s read #+groups groups=g\n", "disabled"},
-        {"early groups", "ann" IAM "parent=/groups groups=h #+groups policies= groups=g\n", NULL},
-        {"early policies", GROUP "policies=b #+groups policies=\n", NULL},
-        {"permissions", "ann s admin #+iam groups=g\n", NULL},
-        {"service account", "ann" IAM "parent=root groups=g\n", NULL},
-        {"nested", GROUP "policies= groups=g\n", NULL},
-        {"empty disguise", "ann" IAM "parent=/groups #+groups\n", NULL},
     };
 
     FOR_EACH (row, rows) {
-        ck_row(!start(row->lines) == (row->expected != NULL));
-        ck_row(!row->expected || (ann_has(row->expected) && !load(GROUP_ENTRY "g")));
+        start_with(row->lines);
+
+        ck_row(ann_has(row->expected));
+        ck_row(reload_account(GROUP_ENTRY "g") == NULL); /* A group is no access key. */
     }
 }
 END_TEST
 
-START_TEST(changes_apply_and_are_noticed)
+START_TEST(a_file_with_misplaced_group_details_is_refused)
 {
     static const struct {
-        const char *action, *name, *expected; /* `name` is also the request's JSON. */
+        const char *name, *lines;
     } rows[] = {
-        {"add", "'group':'g','add_members':['ann','ann']", "AB"},
-        {"update", "'group':'g','remove_members':['ann']", "A"},
-        {"remove", "'group':'g','remove_members':['ann']", "A"},
-        {"update", "'group':'g','policies':[]", "A"},
-        {"update", "'group':'g','policies':[],'attach':['b']", "AB"},
-        {"update", "'group':'g','detach':['b','readonly']", "A"},
-        {"update", "'group':'g','status':'disabled'", "A" POLICY_DENY_ALL},
-        {"add", "'group':'h','status':'disabled','add_members':['ann']", "AB" POLICY_DENY_ALL},
-        {"update", "'policy':'b','document':'C'", "AC"},
-        {"update", "'access_key':'ann','policies':[]", "B"},
-        {"update", "'access_key':'ann','groups':[]", "A"},
-        {"update", "'access_key':'ann','status':'disabled'", "disabled"},
-        {"update", "'access_key':'ann','groups':[],'permissions':['read'],'prefixes':['/']", ""},
+        {"groups before the mark",
+         "ann" IAM "parent=/groups groups=h #+groups policies= groups=g\n"},
+        {"policies before the mark", GROUP_G "policies=b #+groups policies=\n"},
+        {"a member with permissions", "ann s admin #+iam groups=g\n"},
+        {"a service account as a member", "ann" IAM "parent=root groups=g\n"},
+        {"a group as a member", GROUP_G "policies= groups=g\n"},
+        {"nothing after the mark", "ann" IAM "parent=/groups #+groups\n"},
     };
 
     FOR_EACH (row, rows) {
-        ck_row(!start(START));
-        struct account *job = load("job");
-        ck_row(post(row->action, row->name) && ann_has(row->expected));
+        ck_row(try_to_start_with(row->lines) != ST_OK);
+    }
+}
+END_TEST
+
+START_TEST(a_request_changes_the_policies_of_a_member_and_its_service_account)
+{
+    static const struct {
+        const char *name, *action, *request, *expected;
+    } rows[] = {
+        {"adding a member again", "add", "'group':'g','add_members':['ann','ann']", "AB"},
+        {"removing the member", "update", "'group':'g','remove_members':['ann']", "A"},
+        {"removing the member and the group", "remove", "'group':'g','remove_members':['ann']",
+         "A"},
+        {"clearing the group's policies", "update", "'group':'g','policies':[]", "A"},
+        {"clearing and attaching", "update", "'group':'g','policies':[],'attach':['b']", "AB"},
+        {"detaching", "update", "'group':'g','detach':['b','readonly']", "A"},
+        {"disabling the group", "update", "'group':'g','status':'disabled'", "A" POLICY_DENY_ALL},
+        {"joining a disabled group", "add", "'group':'h','status':'disabled','add_members':['ann']",
+         "AB" POLICY_DENY_ALL},
+        {"editing the group's policy", "update", "'policy':'b','document':'C'", "AC"},
+        {"clearing ann's policies", "update", "'access_key':'ann','policies':[]", "B"},
+        {"clearing ann's groups", "update", "'access_key':'ann','groups':[]", "A"},
+        {"disabling ann", "update", "'access_key':'ann','status':'disabled'", "disabled"},
+        {"permissions instead of policies", "update",
+         "'access_key':'ann','groups':[],'permissions':['read'],'prefixes':['/']", ""},
+    };
+
+    FOR_EACH (row, rows) {
+        start_with(ANN_WITH_A_AND_B);
+        struct account *job = reload_account("job");
+
+        ck_row(post(row->action, row->request));
+
+        ck_row(ann_has(row->expected));
         /* The service account counts as changed exactly if its parent's policies have changed. */
-        ck_row(credentials_still_have(set, job) == !strcmp(row->expected, "AB"));
+        bool is_ann_unchanged = strcmp(row->expected, "AB") == 0;
+        ck_row(credentials_still_have(credentials, job) == is_ann_unchanged);
         account_release(job);
     }
 }
@@ -179,7 +243,7 @@ END_TEST
 START_TEST(refusals_name_the_cause)
 {
     static const struct {
-        const char *action, *name, *why; /* `name` is also the request's JSON. */
+        const char *action, *request, *cause;
     } rows[] = {
         {"delete", "'group':'g'", "'action'"},
         {"add", "'group':'g','members':['ann']", "unknown"},
@@ -207,188 +271,278 @@ START_TEST(refusals_name_the_cause)
         {"update", "'access_key':'root','groups':['g']", "only an access key with policies"},
     };
 
-    FOR_EACH (row, rows)
-        ck_row(!start(START) && !post(row->action, row->name) && strstr(buf_text(&why), row->why));
+    FOR_EACH (row, rows) {
+        start_with(ANN_WITH_A_AND_B);
+
+        ck_assert_msg(!post(row->action, row->request), "accepted %s", row->request);
+
+        ck_assert_msg(strstr(buf_text(&why), row->cause), "%s: %s", row->request, buf_text(&why));
+    }
 }
 END_TEST
 
 START_TEST(a_membership_ends_with_its_user)
 {
-    ck_assert(!start(START) && post("remove", "'access_key':'ann'"));
-    ck_assert(post("add", "'access_key':'ann','policies':[]") && ann_has(""));
+    start_with(ANN_WITH_A_AND_B);
+
+    ck_assert(post("remove", "'access_key':'ann'"));
+    ck_assert(post("add", "'access_key':'ann','policies':[]"));
+
+    ck_assert(ann_has(""));
 }
 END_TEST
 
-START_TEST(a_lost_line_unlocks_nobody)
+/* ann is disabled because the line of her group is lost. A new group would unlock her. */
+START_TEST(a_new_group_cannot_take_the_name_of_a_lost_group_with_members)
 {
-    /* ann names a group whose line is lost. A new group of that name would unlock her. */
-    ck_assert(!start(BASE ANN) && !post("add", "'group':'g'") && strstr(why.data, "'ann'"));
+    start_with(BASE ANN_IN_G);
 
-    /* A group may keep a lost policy in an update, but its members stay disabled. */
-    ck_assert(!start(BASE ANN GROUP "policies=lost\n"));
-    ck_assert(post("update", "'group':'g','policies':['lost','b']") && ann_has("disabled"));
+    ck_assert(!post("add", "'group':'g'"));
+
+    ck_assert_ptr_nonnull(strstr(why.data, "'ann'"));
 }
 END_TEST
 
-START_TEST(members_expire_with_their_group)
+START_TEST(a_group_may_keep_a_lost_policy_but_its_members_stay_disabled)
 {
-    ck_assert(!start(BASE ANN GROUP "policies=b expires=1970-01-02\n"));
-    struct account *job = load("job");
-    ck_assert_uint_eq(account_expires_ms(job), 86400000); /* 1970-01-02 */
+    start_with(BASE ANN_IN_G GROUP_G "policies=lost\n");
+
+    ck_assert(post("update", "'group':'g','policies':['lost','b']"));
+
+    ck_assert(ann_has("disabled"));
+}
+END_TEST
+
+START_TEST(the_service_account_of_a_member_expires_with_the_group)
+{
+    const uint64_t one_day_ms = 86400000;
+    start_with(BASE ANN_IN_G GROUP_G "policies=b expires=1970-01-02\n");
+
+    struct account *job = reload_account("job");
+
+    ck_assert_uint_eq(account_expires_ms(job), one_day_ms);
     account_release(job);
 }
 END_TEST
 
-START_TEST(a_file_ends_only_its_own_memberships)
-{
-    static const char file[] = BASE GROUP "policies=b\nann" IAM "policies=a\n";
-    /* A file made ann a member, so a file can end that membership. */
-    ck_assert(!start(START) && !merge(&table, file) && ann_has("A"));
+#define ANN_OUTSIDE_G BASE GROUP_G "policies=b\nann" IAM "policies=a\n"
 
-    /* If a request made her a member, the file is refused until a request ends the membership. */
-    ck_assert(!start(BASE GROUP "policies=b\n"));
+START_TEST(a_file_ends_a_membership_that_a_file_began)
+{
+    start_with(ANN_WITH_A_AND_B);
+
+    import_file(ANN_OUTSIDE_G);
+
+    ck_assert(ann_has("A"));
+}
+END_TEST
+
+START_TEST(a_file_cannot_end_a_membership_that_a_request_began)
+{
+    start_with(BASE GROUP_G "policies=b\n");
     ck_assert(post("add", "'access_key':'ann','policies':[],'groups':['g']"));
-    ck_assert(!merge(&table, file) && !merge(&table, file) && ann_has("B") && table.refused.len);
+
+    /* The file's line for ann is refused, even when the file is imported again. */
+    import_file(ANN_OUTSIDE_G);
+    import_file(ANN_OUTSIDE_G);
+    ck_assert(ann_has("B"));
+    ck_assert_uint_gt(table.refused.len, 0);
+
+    /* The line applies after a request has ended the membership. */
     ck_assert(post("update", "'access_key':'ann','groups':[]"));
-    ck_assert(!merge(&table, file) && ann_has("A"));
+    import_file(ANN_OUTSIDE_G);
+    ck_assert(ann_has("A"));
 }
 END_TEST
 
-START_TEST(a_file_cannot_bring_back_a_builtin_policy)
+#define OVERRIDE            "policy#readonly" IAM "document=R\n"
+#define GROUP_USES_READONLY BASE ANN_IN_G GROUP_G "policies=readonly\n"
+#define ANN_USES_READONLY   BASE GROUP_G "policies=b\nann" IAM "policies=readonly groups=g\n"
+
+START_TEST(a_file_cannot_remove_an_override_that_a_group_uses)
 {
-    /* A file cannot remove an override while a group uses it. */
-    ck_assert(!start(BASE ANN GROUP "policies=readonly\npolicy#readonly" IAM "document=R\n"));
-    ck_assert(!merge(&table, BASE ANN GROUP "policies=readonly\n"));
-    ck_assert(ann_has("AR") && table.refused.len);
+    start_with(GROUP_USES_READONLY OVERRIDE);
 
-    /* It can remove the override together with the group. */
-    ck_assert(!start("policy#readonly" IAM "document=R\n" BASE GROUP "policies=readonly\n"));
-    ck_assert(!merge(&table, BASE) && !table.refused.len);
+    import_file(GROUP_USES_READONLY);
+
+    ck_assert(ann_has("AR"));
+    ck_assert_uint_gt(table.refused.len, 0);
 }
 END_TEST
 
-#define OVERRIDE  "policy#readonly" IAM "document=R\n"
-#define BY_GROUP  BASE ANN GROUP "policies=readonly\n"
-#define BY_MEMBER BASE GROUP "policies=b\nann" IAM "policies=readonly groups=g\n"
+START_TEST(a_file_can_remove_an_override_together_with_its_group)
+{
+    start_with(OVERRIDE BASE GROUP_G "policies=readonly\n");
 
-/* Each row adds an override and loses it, which disables ann. It then sends the update `name`. */
+    import_file(BASE);
+
+    ck_assert_uint_eq(table.refused.len, 0);
+}
+END_TEST
+
 START_TEST(a_builtin_policy_does_not_replace_a_removed_override)
 {
     static const struct {
-        const char *lines, *name, *expected;
+        const char *name, *lines, *update, *expected;
     } rows[] = {
-        {BY_GROUP, "'group':'g','status':'enabled'", "disabled"},
-        {BY_GROUP, "'group':'g','detach':['readonly']", "A"},
-        {BY_GROUP, "'group':'g','remove_members':['ann']", "A"},
-        {BY_GROUP, "'policy':'readonly','document':'S'", "AS"},
-        {BY_MEMBER, "'access_key':'ann','rotate':true", "disabled"},
-        {BY_MEMBER, "'access_key':'ann','groups':[]", ""},
-        {BY_MEMBER, "'group':'g','remove_members':['ann']", ""},
-        {BY_MEMBER, "'access_key':'ann','policies':['a']", "AB"},
-        {BY_MEMBER, "'policy':'readonly','document':'S'", "SB"},
+        {"enabling the group", GROUP_USES_READONLY, "'group':'g','status':'enabled'", "disabled"},
+        {"detaching the policy", GROUP_USES_READONLY, "'group':'g','detach':['readonly']", "A"},
+        {"leaving the policy's group", GROUP_USES_READONLY, "'group':'g','remove_members':['ann']",
+         "A"},
+        {"a new override for the group", GROUP_USES_READONLY, "'policy':'readonly','document':'S'",
+         "AS"},
+        {"a rotation", ANN_USES_READONLY, "'access_key':'ann','rotate':true", "disabled"},
+        {"clearing ann's groups", ANN_USES_READONLY, "'access_key':'ann','groups':[]", ""},
+        {"leaving the group", ANN_USES_READONLY, "'group':'g','remove_members':['ann']", ""},
+        {"another policy for ann", ANN_USES_READONLY, "'access_key':'ann','policies':['a']", "AB"},
+        {"a new override for ann", ANN_USES_READONLY, "'policy':'readonly','document':'S'", "SB"},
     };
 
     FOR_EACH (row, rows) {
-        ck_row(!start(row->lines) && post("update", "'policy':'readonly','document':'R'"));
+        /* An override is added and then lost, which disables ann. */
+        start_with(row->lines);
+        ck_row(post("update", "'policy':'readonly','document':'R'"));
         account_table_set(&table, "policy#readonly", NULL); /* Release 1.4.0 allows this. */
-        ck_row(ann_has("disabled") && post("update", row->name) && ann_has(row->expected));
+        ck_row(ann_has("disabled"));
+
+        ck_row(post("update", row->update));
+
+        ck_row(ann_has(row->expected));
         /* Only the line of a member may record its overrides. */
         const char *line = account_table_line(&table, "ann");
-        ck_row(strstr(line, GROUPS_MARK) || !strstr(line, "overrides="));
+        if (!strstr(line, GROUPS_MARK))
+            ck_row(!strstr(line, "overrides="));
     }
 }
 END_TEST
 
-/* The store adds "overrides=" to a member's line. A repeated request still matches that line, and
- * the file that wrote the line can still remove it or end its membership. */
+/* The store adds "overrides=" to a member's line, but that line must still count as unchanged. */
 START_TEST(a_line_with_overrides_counts_as_unchanged)
 {
+    start_with(ANN_USES_READONLY OVERRIDE);
+
+    /* A repeated request still matches the line that it has added. */
     const char *ben = "'access_key':'ben','secret_key':'ben-secret','policies':['readonly'],"
                       "'groups':['g'],'force':true";
-    ck_assert(!start(BY_MEMBER OVERRIDE) && post("add", ben) && post("add", ben));
-    ck_assert(!merge(&table, BASE OVERRIDE GROUP "policies=b\n") && !load("ann"));
-    ck_assert(!merge(&table, BY_MEMBER OVERRIDE) && ann_has("RB"));
-    ck_assert(!merge(&table, BASE OVERRIDE GROUP "policies=b\nann" IAM "policies=readonly\n"));
-    ck_assert(ann_has("R") && !table.refused.len);
+    ck_assert(post("add", ben));
+    ck_assert(post("add", ben));
+
+    /* The file that wrote ann's line can remove it, and add it again. */
+    import_file(BASE OVERRIDE GROUP_G "policies=b\n");
+    ck_assert_ptr_null(reload_account("ann"));
+    import_file(ANN_USES_READONLY OVERRIDE);
+    ck_assert(ann_has("RB"));
+
+    /* The file can also end her membership. */
+    import_file(BASE OVERRIDE GROUP_G "policies=b\nann" IAM "policies=readonly\n");
+    ck_assert(ann_has("R"));
+    ck_assert_uint_eq(table.refused.len, 0);
 }
 END_TEST
 
-START_TEST(overrides_stay_recorded)
+START_TEST(an_override_is_recorded_even_in_a_full_table)
 {
-    const char *ann = "'access_key':'ann','secret_key':'new-secret','policies':['readonly'],"
-                      "'groups':['g'],'force':true";
+    start_with(ANN_USES_READONLY);
     SCOPED_BUF stored = BUF_INIT;
-
-    /* An override is accepted even in a table that is full. */
-    ck_assert(!start(BY_MEMBER));
-    account_table_commit(&table, 1, &stored);
+    const uint64_t now_ms = 1;
+    account_table_commit(&table, now_ms, &stored);
     table.size_limit = stored.len;
+
     ck_assert(post("update", "'policy':'readonly','document':'R'"));
 
-    /* After the override is lost, neither a file nor a request unlocks the user. */
+    /* After the override is lost, neither a file nor a request unlocks ann. */
     table.size_limit = 0;
     account_table_set(&table, "policy#readonly", NULL);
-    ck_assert(!merge(&table, BASE GROUP
-                     "policies=b\nann new-secret download #+iam policies=readonly groups=g\n"));
-    ck_assert(!post("add", ann) && strstr(why.data, "is locked out") && ann_has("disabled"));
+    import_file(BASE GROUP_G
+                "policies=b\nann new-secret download #+iam policies=readonly groups=g\n");
+    ck_assert(!post("add", "'access_key':'ann','secret_key':'new-secret','policies':['readonly'],"
+                           "'groups':['g'],'force':true"));
+    ck_assert_ptr_nonnull(strstr(why.data, "is locked out"));
+    ck_assert(ann_has("disabled"));
 }
 END_TEST
 
-START_TEST(the_limits_can_be_reached)
+enum { MOST_GROUPS = 32, MOST_POLICIES = 32 };
+
+/* Appends the detail "policies=" with MOST_POLICIES numbers from `first`, and ends the line. */
+static void add_most_policies(struct buf *file, int first)
 {
-    SCOPED_BUF file = BUF_INIT, expected = BUF_INIT;
+    buf_addf(file, "policies=%d", first);
+    for (int i = 1; i < MOST_POLICIES; i++)
+        buf_addf(file, ",%d", first + i);
+    buf_adds(file, "\n");
+}
+
+static bool add_ann_to_group(int group)
+{
     char request[64];
+    (void)snprintf(request, sizeof request, "'group':'%d','add_members':['ann']", group);
+    return post("add", request);
+}
 
-    /* Define 33 sets of 32 policies: one set for ann, and one for each of 32 groups. */
-    for (int i = 0; i < 33 * 32; i++) {
-        buf_addf(&file, "policy#%d" IAM "document=%d\n", i, i);
-        buf_addf(&expected, "%d", i);
+START_TEST(a_user_can_be_in_32_groups_of_32_policies_but_no_more)
+{
+    /* Policies and groups have numbers as names. ann has the policies 0 to 31, the group 1 has 32
+     * to 63, and so on. */
+    SCOPED_BUF file = BUF_INIT;
+    SCOPED_BUF all_documents = BUF_INIT;
+    for (int policy = 0; policy < (1 + MOST_GROUPS) * MOST_POLICIES; policy++) {
+        buf_addf(&file, "policy#%d" IAM "document=%d\n", policy, policy);
+        buf_addf(&all_documents, "%d", policy);
     }
-    buf_adds(&file, "ann" IAM "policies=0");
-    for (int i = 1; i < 33 * 32; i++)
-        if (i % 32)
-            buf_addf(&file, ",%d", i);
-        else
-            buf_addf(&file, "\n" GROUP_ENTRY "%d" IAM "policies=%d", i / 32, i);
-    ck_assert(!start(file.data));
-
-    /* A user can be in 32 groups, and then has every policy. */
-    for (int i = 1; i <= 33; i++) {
-        (void)snprintf(request, sizeof request, "'group':'%d','add_members':['ann']", i);
-        ck_assert(post("add", request) == (i <= 32));
+    buf_adds(&file, "ann" IAM);
+    add_most_policies(&file, 0);
+    for (int group = 1; group <= MOST_GROUPS; group++) {
+        buf_addf(&file, GROUP_ENTRY "%d" IAM, group);
+        add_most_policies(&file, group * MOST_POLICIES);
     }
-    ck_assert(strstr(why.data, "at most 32 groups") && ann_has(expected.data));
+    start_with(file.data);
 
-    ck_assert(!post("add", "'group':'1','attach':['0']") &&
-              strstr(why.data, "at most 32 policies"));
+    /* ann can join every group, but no further one, and then has every policy. */
+    for (int group = 1; group <= MOST_GROUPS; group++)
+        ck_assert(add_ann_to_group(group));
+    ck_assert(!add_ann_to_group(MOST_GROUPS + 1));
+    ck_assert_ptr_nonnull(strstr(why.data, "at most 32 groups"));
+    ck_assert(ann_has(all_documents.data));
+
+    /* A group accepts no further policy. */
+    ck_assert(!post("add", "'group':'1','attach':['0']"));
+    ck_assert_ptr_nonnull(strstr(why.data, "at most 32 policies"));
 
     /* The listing has all groups with their members and policies. */
     struct group_list list;
-    ck_assert(account_groups_list(&table, &list) && list.count == 32);
+    ck_assert(account_groups_list(&table, &list));
+    ck_assert_uint_eq(list.count, MOST_GROUPS);
     const struct group *group = group_list_find(&list, "2");
-    ck_assert(group->members.count == 1 && group->policies.count == 32);
+    ck_assert_uint_eq(group->members.count, 1);
+    ck_assert_uint_eq(group->policies.count, MOST_POLICIES);
     ck_assert_str_eq(group->policies.names[0], "64");
-    ck_assert_str_eq(group->policies.names[31], "95");
+    ck_assert_str_eq(group->policies.names[MOST_POLICIES - 1], "95");
     wire_memory_free(&list.memory);
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_member_gets_the_policies_of_its_groups_or_is_disabled,
-                                  changes_apply_and_are_noticed,
-                                  refusals_name_the_cause,
-                                  a_membership_ends_with_its_user,
-                                  a_lost_line_unlocks_nobody,
-                                  members_expire_with_their_group,
-                                  a_file_ends_only_its_own_memberships,
-                                  a_file_cannot_bring_back_a_builtin_policy,
-                                  a_builtin_policy_does_not_replace_a_removed_override,
-                                  a_line_with_overrides_counts_as_unchanged,
-                                  overrides_stay_recorded,
-                                  the_limits_can_be_reached,
-                                  NULL};
-    Suite *suite = suite_create("account_groups");
+    const TTest *const tests[] = {
+        a_member_gets_the_policies_of_its_groups_or_is_disabled,
+        a_file_with_misplaced_group_details_is_refused,
+        a_request_changes_the_policies_of_a_member_and_its_service_account,
+        refusals_name_the_cause,
+        a_membership_ends_with_its_user,
+        a_new_group_cannot_take_the_name_of_a_lost_group_with_members,
+        a_group_may_keep_a_lost_policy_but_its_members_stay_disabled,
+        the_service_account_of_a_member_expires_with_the_group,
+        a_file_ends_a_membership_that_a_file_began,
+        a_file_cannot_end_a_membership_that_a_request_began,
+        a_file_cannot_remove_an_override_that_a_group_uses,
+        a_file_can_remove_an_override_together_with_its_group,
+        a_builtin_policy_does_not_replace_a_removed_override,
+        a_line_with_overrides_counts_as_unchanged,
+        an_override_is_recorded_even_in_a_full_table,
+        a_user_can_be_in_32_groups_of_32_policies_but_no_more,
+        NULL};
+    Suite *suite = suite_create("common_account_groups");
     suite_case(suite, "groups", tests);
     return suite_run(suite);
 }

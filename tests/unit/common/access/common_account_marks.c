@@ -31,21 +31,23 @@ static void *parse_policy(const char *document, const char *dialect UNUSED)
     return strdup(document);
 }
 
-/* Appends the account's permissions and the policies that limit them, unless it may do nothing. */
-static void add_rights(struct buf *out, const struct account *a)
+/* Appends "<NAME KEY PERMISSION POLICIES>" for each permission that the account has on some sample
+ * keys. Appends nothing if a policy denies everything. */
+static void add_rights(struct buf *out, const struct account *account)
 {
     static const char *const keys[] = {"/a/k", "/b/k",           "/admin-logs/k", "/metrics/k",
                                        "/+/k", "/Admin/metrics", "/ciphertext"};
     SCOPED_BUF policies = BUF_INIT;
-    for (size_t i = 0; account_policy(a, i); i++)
-        buf_adds(&policies, account_policy(a, i));
+    for (size_t i = 0; account_policy(account, i); i++)
+        buf_adds(&policies, account_policy(account, i));
     if (strstr(buf_text(&policies), POLICY_DENY_ALL))
         return;
 
     FOR_EACH (key, keys)
         for (unsigned right = RIGHT_DOWNLOAD; right <= RIGHT_CIPHERTEXT; right *= 2)
-            if (account_may_by_policy(a, right, *key, strlen(*key)))
-                buf_addf(out, "<%s %s %u %s>\n", account_name(a), *key, right, buf_text(&policies));
+            if (account_may_by_policy(account, right, *key, strlen(*key)))
+                buf_addf(out, "<%s %s %u %s>\n", account_name(account), *key, right,
+                         buf_text(&policies));
 }
 
 struct survey {
@@ -54,28 +56,30 @@ struct survey {
     int mistyped;
 };
 
-static void visit(void *arg, const struct account_line *line)
+static void survey_line(void *arg, const struct account_line *line)
 {
     struct survey *survey = arg;
-    struct account *a;
+    struct account *account;
     const char *name = account_is_anonymous(line->account) ? NULL : account_name(line->account);
     survey->mistyped += line->is_mistyped;
-    if (credentials_find(survey->set, name, &a))
-        add_rights(survey->rights, a);
-    account_release(a);
+    if (credentials_find(survey->set, name, &account))
+        add_rights(survey->rights, account);
+    account_release(account);
 }
 
-/* Lists what a file grants. Returns the number of mistyped lines, or -1 if the file is refused. */
-static int load(const struct buf *file, struct buf *rights)
+enum { FILE_REFUSED = -1 };
+
+/* Appends what a file grants to `rights`. Returns the number of mistyped lines, or FILE_REFUSED. */
+static int list_rights(const struct buf *file, struct buf *rights)
 {
     static const struct policy_reader reader = {parse_policy, free};
-    struct survey survey = {credentials_new(&reader), rights, 0};
+    struct survey survey = {.set = credentials_new(&reader), .rights = rights};
     SCOPED_BUF why = BUF_INIT;
 
     if (credentials_replace(survey.set, file, NULL))
-        ck_assert(!credentials_scan_eager(file, "", visit, &survey, &why));
+        ck_assert(!credentials_scan_eager(file, "", survey_line, &survey, &why));
     else
-        survey.mistyped = -1;
+        survey.mistyped = FILE_REFUSED;
     credentials_free(survey.set);
     return survey.mistyped;
 }
@@ -92,69 +96,95 @@ static bool grants_same_when_stored(const struct buf *file, const struct buf *ri
     account_table_add_lines(&table, false, &lines);
     account_table_free(&table);
 
-    ck_assert_msg(load(&lines, &stored_rights) >= 0, "%s", lines.data);
+    ck_assert_msg(list_rights(&lines, &stored_rights) != FILE_REFUSED, "%s", lines.data);
     return !strcmp(buf_text(rights), buf_text(&stored_rights));
 }
 
+/* Each file in the next two tests starts with this line, which grants RIGHT_DOWNLOAD (1). */
+#define ROOT_LINE   "root s download /a/\n"
+#define ROOT_RIGHTS "<root /a/k 1 >\n"
+
 START_TEST(only_the_mistyped_line_is_disabled)
 {
-    static const struct {
-        const char *name; /* This is also the text that follows root's line in the file. */
-        bool is_mistyped;
-    } rows[] = {
-        {"ann s download # +iam policies= groups=g", true},
-        {"ann s download #iam policies= groups=g", true},
-        {"ann s download #+IAM Policies = p", true},
-        {"ann s download # +iam polices=p", true},
-        {"ann s admin # +keys #+iam status=disabled", true},
-        {"ann s read # has left #+iam status=disabled", true},
-        {"ann s download / admin/metrics", true},
-        {"anonymous - download # +iam policies=p", true},
-        {"policy#group#g s download # +iam policies=p\n" MEMBER POLICY, true},
-        {"policy#group#g s download #+iam document=D # +groups policies=p\n" MEMBER POLICY, true},
-        {"Policy#group#g s download #+iam policies=p\n" MEMBER POLICY, true},
-        {"policy#group# s download", true},
-        {"policy#readonly s download #iam document=D\nann s read #+iam policies=readonly", true},
-        {"ann s download #-iam policies= groups=g", true},
-        {"ann s download #+aim policies= groups=g", true},
-        {"ann s download #+ policies= groups=g", true},
-        {"ann s download # policies= groups=g", true},
-        {"ann s download # + aim policies= groups=g", true},
-        {"ann s read #+aim name=Ann description=x status=disabled", true},
-        {"ann s read #-iam expires=2030-01-01", true},
-        {"ann s admin #+kyes #-iam parent=root", true},
-        {"ann s download #+iam parent=/groups #+gruops policies= groups=g", true},
-        {"ann s admin #+keys policies=p", true},
-        {"ann s admin #+keys +iam status=disabled", true},
-        {"ann s admin #+keys expires=2030-01-01", true},
-        {"ann s admin #+keys +iam expires=2030-01-01", true},
-        {"ann s admin #+keys contract expires=2030-01-01", false},
-        {"ann s admin #+keys for Bill", false},
-        {"ann s admin #+keys IAM name=Bill", false},
-        {"ann s read #+keys # for Bill", false},
-        {"ann s read #+keys Bill", true},
-        {"ann s read /a/ #+keys /b/", true},
-        {"ann s read # contract expires=2030-01-01", false},
-        {"ann s read # groups=staff", true},
-        {"ann s read # IAM user for backups", false},
-        {"ann s read # IAM role=backup", false},
-        {"ann s read # name=Bill status=active expires=never", false},
-        {"ann s read # our policies and groups", false},
-        {"ann s read # LDAP has groups=staff", false},
-        {"ann s read # for William name=Bill", false},
-        {"ann s read # see / admin/metrics", false},
-        {"ann s admin # keys are in the safe", false},
-        {"ann #iamname= read / /admin/metrics", false},
-        {"ann s read #+iam parent=root description=#+iam%20policies=p", false},
+    static const char *const texts[] = {
+        /* The mark "#+iam" is misspelled or misplaced. */
+        "ann s download # +iam policies= groups=g",
+        "ann s download #iam policies= groups=g",
+        "ann s download #+IAM Policies = p",
+        "ann s download # +iam polices=p",
+        "ann s admin # +keys #+iam status=disabled",
+        "ann s read # has left #+iam status=disabled",
+        "anonymous - download # +iam policies=p",
+        "ann s download #-iam policies= groups=g",
+        "ann s download #+aim policies= groups=g",
+        "ann s download # + aim policies= groups=g",
+        "ann s read #+aim name=Ann description=x status=disabled",
+        "ann s read #-iam expires=2030-01-01",
+        "ann s admin #+kyes #-iam parent=root",
+        "ann s admin #+keys +iam status=disabled",
+        "ann s admin #+keys +iam expires=2030-01-01",
+        /* Details lack their mark. */
+        "ann s download #+ policies= groups=g",
+        "ann s download # policies= groups=g",
+        "ann s read # groups=staff",
+        "ann s admin #+keys policies=p",
+        "ann s admin #+keys expires=2030-01-01",
+        /* Another mark is misspelled. */
+        "ann s download / admin/metrics",
+        "ann s download #+iam parent=/groups #+gruops policies= groups=g",
+        /* Plain text follows "#+keys" on a line that is no admin's. */
+        "ann s read #+keys Bill",
+        "ann s read /a/ #+keys /b/",
+        /* The line of a group or policy is mistyped, which disables its users too. */
+        ("policy#group#g s download # +iam policies=p\n" MEMBER POLICY),
+        ("policy#group#g s download #+iam document=D # +groups policies=p\n" MEMBER POLICY),
+        ("Policy#group#g s download #+iam policies=p\n" MEMBER POLICY),
+        "policy#group# s download",
+        "policy#readonly s download #iam document=D\nann s read #+iam policies=readonly",
     };
-    FOR_EACH (row, rows) {
-        SCOPED_BUF file = BUF_INIT, rights = BUF_INIT;
-        buf_addf(&file, "root s download /a/\n%s\n", row->name);
+    FOR_EACH (text, texts) {
+        SCOPED_BUF file = BUF_INIT;
+        buf_addf(&file, ROOT_LINE "%s\n", *text);
 
-        ck_row(load(&file, &rights) == row->is_mistyped);
-        /* If the line is mistyped, only root's permission remains, which is RIGHT_DOWNLOAD (1). */
-        ck_row(!strcmp(buf_text(&rights), "<root /a/k 1 >\n") == row->is_mistyped);
-        ck_row(grants_same_when_stored(&file, &rights));
+        SCOPED_BUF rights = BUF_INIT;
+        int mistyped_lines = list_rights(&file, &rights);
+
+        ck_assert_msg(mistyped_lines == 1, "%s", *text);
+        ck_assert_str_eq(buf_text(&rights), ROOT_RIGHTS);
+        ck_assert_msg(grants_same_when_stored(&file, &rights), "%s", *text);
+    }
+}
+END_TEST
+
+START_TEST(text_that_only_resembles_a_mark_disables_nothing)
+{
+    static const char *const lines[] = {
+        "ann s admin #+keys contract expires=2030-01-01",
+        "ann s admin #+keys for Bill",
+        "ann s admin #+keys IAM name=Bill",
+        "ann s read #+keys # for Bill",
+        "ann s read # contract expires=2030-01-01",
+        "ann s read # IAM user for backups",
+        "ann s read # IAM role=backup",
+        "ann s read # name=Bill status=active expires=never",
+        "ann s read # our policies and groups",
+        "ann s read # LDAP has groups=staff",
+        "ann s read # for William name=Bill",
+        "ann s read # see / admin/metrics",
+        "ann s admin # keys are in the safe",
+        "ann #iamname= read / /admin/metrics",
+        "ann s read #+iam parent=root description=#+iam%20policies=p",
+    };
+    FOR_EACH (line, lines) {
+        SCOPED_BUF file = BUF_INIT;
+        buf_addf(&file, ROOT_LINE "%s\n", *line);
+
+        SCOPED_BUF rights = BUF_INIT;
+        int mistyped_lines = list_rights(&file, &rights);
+
+        ck_assert_msg(mistyped_lines == 0, "%s", *line);
+        ck_assert_str_ne(buf_text(&rights), ROOT_RIGHTS); /* ann has permissions too. */
+        ck_assert_msg(grants_same_when_stored(&file, &rights), "%s", *line);
     }
 }
 END_TEST
@@ -164,7 +194,7 @@ static void add_mistyped(struct buf *out, char c, unsigned *seed)
 {
     static const char *const insertions[] = {" ", "+", "\t", "\xc2\xa0"};
     if (rand_r(seed) % 12 == 0)
-        buf_adds(out, insertions[rand_r(seed) % 4]);
+        buf_adds(out, insertions[rand_r(seed) % ROW_COUNT(insertions)]);
     if (strchr(" +", c) && rand_r(seed) % 4 == 0)
         return;
     buf_addc(out, (char)(rand_r(seed) % 12 ? c : toupper(c)));
@@ -186,7 +216,7 @@ static void type_file(struct buf *out, const char *pattern, unsigned *seed)
 
 START_TEST(no_spelling_of_a_mark_grants_more)
 {
-    static const char *const patterns[] = {
+    /* Each round mistypes the text in brackets. */ static const char *const patterns[] = {
         "ann s download[ #+iam ]policies= groups=g\n" GROUP POLICY,
         "ann s download[ #+iam ]parent=/groups[ #+groups ]policies= groups=g\n" GROUP POLICY,
         "ann s download /a/ /b/[ #+iam ]status=disabled",
@@ -205,17 +235,20 @@ START_TEST(no_spelling_of_a_mark_grants_more)
     FOR_EACH (pattern, patterns) {
         SCOPED_BUF correct = BUF_INIT, intended = BUF_INIT;
         type_file(&correct, *pattern, NULL);
-        ck_assert_int_eq(load(&correct, &intended), 0);
+        ck_assert_int_eq(list_rights(&correct, &intended), 0);
 
         for (int round = 0; round < 300; round++) {
             SCOPED_BUF file = BUF_INIT, rights = BUF_INIT;
             type_file(&file, *pattern, &seed);
-            if (load(&file, &rights) < 0)
+            if (list_rights(&file, &rights) == FILE_REFUSED)
                 continue;
 
             ck_assert_msg(grants_same_when_stored(&file, &rights), "%s", file.data);
-            for (char *rest = rights.data, *right; (right = strsep(&rest, "\n"));)
+            char *rest = rights.data;
+            while (rest) {
+                const char *right = strsep(&rest, "\n");
                 ck_assert_msg(strstr(buf_text(&intended), right), "%s grants %s", file.data, right);
+            }
         }
     }
 }
@@ -271,6 +304,11 @@ START_TEST(every_spelling_resembles_the_root_mark)
     unsigned seed = 1;
     for (int round = 0; round < 300; round++)
         ck_assert(is_stored_like_root("root s admin #[+keys #root-user ]", &seed));
+}
+END_TEST
+
+START_TEST(an_ordinary_comment_does_not_resemble_the_root_mark)
+{
 
     ck_assert(!is_stored_like_root("root s admin # root user", NULL));
     ck_assert(!is_stored_like_root("root s admin #+keys root-user", NULL));
@@ -282,12 +320,14 @@ END_TEST
 int main(void)
 {
     const TTest *const tests[] = {only_the_mistyped_line_is_disabled,
+                                  text_that_only_resembles_a_mark_disables_nothing,
                                   no_spelling_of_a_mark_grants_more,
                                   a_mirror_agrees_with_a_mistyped_line_that_is_stored,
                                   a_comment_stays_a_comment_without_the_keys_mark,
                                   every_spelling_resembles_the_root_mark,
+                                  an_ordinary_comment_does_not_resemble_the_root_mark,
                                   NULL};
-    Suite *suite = suite_create("account_marks");
+    Suite *suite = suite_create("common_account_marks");
     suite_case(suite, "account_marks", tests);
     return suite_run(suite);
 }

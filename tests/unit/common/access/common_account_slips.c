@@ -23,27 +23,36 @@ START_TEST(an_edit_of_a_separate_file_must_not_add_a_misleading_line)
         const char *name, *before, *after;
         bool is_accepted;
     } rows[] = {
-        {"a new line", "", MISLEADING, false},
-        {"a policy after a prefix", "ann s read /photos/", MISLEADING, false},
-        {"another policy", WRITER, MISLEADING, false},
-        {"a service account", "", "job s read /photos/ #+iam parent=root", false},
-        {"a group", "", "policy#group#g s read /photos/ #+iam policies=readonly", false},
-        {"a deleted list of policies", WRITER, "ann s download #+iam", false},
-        {"an unchanged line", MISLEADING, MISLEADING "ben s read", true},
-        {"a rotation", MISLEADING, "ann new read /photos/ #+iam policies=readonly", true},
-        {"disabling", MISLEADING, "ann s read /a/ #+iam policies=readonly status=disabled", true},
-        {"the manual's form", "", "ann s download /admin/policy #+iam policies=readonly", true},
-        {"no prefix", "", WRITER, true},
-        {"an override in use", WRITER OVERRIDE, WRITER, false},
-        {"an override and its user", WRITER OVERRIDE, "", true},
+        {"a new line", "", MISLEADING, .is_accepted = false},
+        {"a policy after a prefix", "ann s read /photos/", MISLEADING, .is_accepted = false},
+        {"another policy", WRITER, MISLEADING, .is_accepted = false},
+        {"a service account", "", "job s read /photos/ #+iam parent=root", .is_accepted = false},
+        {"a group", "", "policy#group#g s read /photos/ #+iam policies=readonly",
+         .is_accepted = false},
+        {"a deleted list of policies", WRITER, "ann s download #+iam", .is_accepted = false},
+        {"an unchanged line", MISLEADING, MISLEADING "ben s read", .is_accepted = true},
+        {"a rotation", MISLEADING, "ann new read /photos/ #+iam policies=readonly",
+         .is_accepted = true},
+        {"disabling", MISLEADING, "ann s read /a/ #+iam policies=readonly status=disabled",
+         .is_accepted = true},
+        {"the manual's form", "", "ann s download /admin/policy #+iam policies=readonly",
+         .is_accepted = true},
+        {"no prefix", "", WRITER, .is_accepted = true},
+        {"an override in use", WRITER OVERRIDE, WRITER, .is_accepted = false},
+        {"an override and its user", WRITER OVERRIDE, "", .is_accepted = true},
     };
     FOR_EACH (row, rows) {
-        SCOPED_BUF before = BUF_INIT, after = BUF_INIT, why = BUF_INIT;
+        SCOPED_BUF before = BUF_INIT;
         buf_addf(&before, "root s keys\n%s", row->before);
+        SCOPED_BUF after = BUF_INIT;
         buf_addf(&after, "root s keys\n%s", row->after);
 
-        ck_row(account_slips_check_edit(&before, &after, &why) == row->is_accepted);
-        ck_row(row->is_accepted == !why.len);
+        SCOPED_BUF why = BUF_INIT;
+        bool is_accepted = account_slips_check_edit(&before, &after, &why);
+
+        ck_row(is_accepted == row->is_accepted);
+        bool has_reason = why.len > 0;
+        ck_row(has_reason == !is_accepted);
     }
 }
 END_TEST
@@ -53,19 +62,21 @@ END_TEST
 START_TEST(a_limited_root_key_causes_a_warning)
 {
     static const struct {
-        const char *name;
+        const char *name, *line;
         bool warns;
     } rows[] = {
-        {"root s admin #+keys #root-user", false},
-        {"root s admin / #+keys #root-user", false},
-        {"root s admin #root-user", true},
-        {"root s admin /photos/ #+keys #root-user", true},
-        {"root s admin,expires=2030-01-01 #+keys #root-user", true},
-        {"ann s read # root-user", false},
+        {"no limit", "root s admin #+keys #root-user", .warns = false},
+        {"a prefix that covers everything", "root s admin / #+keys #root-user", .warns = false},
+        {"no keys permission", "root s admin #root-user", .warns = true},
+        {"a prefix", "root s admin /photos/ #+keys #root-user", .warns = true},
+        {"an expiry", "root s admin,expires=2030-01-01 #+keys #root-user", .warns = true},
+        {"an ordinary comment", "ann s read # root-user", .warns = false},
     };
 
-    FOR_EACH (row, rows)
-        ck_row((account_slips_root_warning(row->name) != NULL) == row->warns);
+    FOR_EACH (row, rows) {
+        bool warns = account_slips_root_warning(row->line) != NULL;
+        ck_row(warns == row->warns);
+    }
 }
 END_TEST
 
@@ -78,10 +89,10 @@ START_TEST(a_guessed_root_mark_does_not_undo_later_limits)
     SCOPED_BUF as_guessed = BUF_INIT, file = BUF_INIT, why = BUF_INIT;
     buf_adds(&as_guessed, "ann s read,write #root-user\n");
     buf_adds(&file, "ann s read,write # root-user\n");
-    ck_assert(!account_merge(&table, &as_guessed, SOURCE_IMPORT, &why));
+    ck_assert(account_merge(&table, &as_guessed, SOURCE_IMPORT, &why) == ST_OK);
     account_table_set(&table, "ann", "ann s read /photos/ #root-user");
 
-    ck_assert(!account_merge(&table, &file, SOURCE_IMPORT, &why));
+    ck_assert(account_merge(&table, &file, SOURCE_IMPORT, &why) == ST_OK);
     ck_assert(strstr(account_table_line(&table, "ann"), "read /photos/"));
     account_table_free(&table);
 }
@@ -92,7 +103,7 @@ int main(void)
     const TTest *const tests[] = {an_edit_of_a_separate_file_must_not_add_a_misleading_line,
                                   a_limited_root_key_causes_a_warning,
                                   a_guessed_root_mark_does_not_undo_later_limits, NULL};
-    Suite *suite = suite_create("account_slips");
+    Suite *suite = suite_create("common_account_slips");
     suite_case(suite, "account_slips", tests);
     return suite_run(suite);
 }

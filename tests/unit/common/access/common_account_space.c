@@ -24,109 +24,133 @@
 #define JOB       "job 2" DETAILS EXPIRY " parent=admin"
 
 static struct account_table table;
-static struct buf text, names;
+static struct buf stored_form;   /* The stored form from the last commit. */
+static struct buf removed_names; /* The names that account_space_reclaim() has removed. */
 
-/* Passes the table through its stored form, which stays in `text`. */
+/* Passes the table through its stored form. */
 static void commit(void)
 {
-    buf_clear(&text);
-    account_table_commit(&table, 0, &text);
+    buf_clear(&stored_form);
+    account_table_commit(&table, 0, &stored_form);
     account_table_free(&table);
-    ck_assert(buf_ok(&text) && account_table_parse(&table, text.data));
+    ck_assert(buf_ok(&stored_form));
+    ck_assert(account_table_parse(&table, stored_form.data));
 }
 
-static void clear(void)
+static void reset(void)
 {
     account_table_free(&table);
-    buf_free(&text);
-    buf_free(&names);
+    buf_free(&stored_form);
+    buf_free(&removed_names);
 }
+
+#define DAYS_AFTER_EXPIRY(days) (EXPIRY_MS + (days)*DAY_MS)
 
 START_TEST(only_old_service_accounts_leave_a_crowded_table)
 {
     enum { CROWDED = 10, SPACIOUS = 1000 }; /* Size limits in bytes. */
     static const struct {
-        const char *line;
+        const char *name, *line;
         size_t limit;
         uint64_t now_ms;
-        bool is_new, is_removed;
-    } cases[] = {
-        {JOB, CROWDED, EXPIRY_MS + 30 * DAY_MS + 1, false, true},
-        {JOB, CROWDED, EXPIRY_MS + 30 * DAY_MS, false, false},
-        {JOB, CROWDED, 0, false, false},
-        {JOB, SPACIOUS, EXPIRY_MS + 99 * DAY_MS, false, false},
-        /* The account has changed since the last commit. */
-        {JOB, CROWDED, EXPIRY_MS + 99 * DAY_MS, true, false},
-        /* The account never expires. */
-        {"job 2" DETAILS "parent=admin", CROWDED, EXPIRY_MS, false, false},
-        /* These two accounts have no parent, so they are no service accounts. */
-        {"job 2" DETAILS EXPIRY " policies=a", CROWDED, EXPIRY_MS + 99 * DAY_MS, false, false},
-        {"job 2 read," EXPIRY, CROWDED, EXPIRY_MS + 99 * DAY_MS, false, false},
+        bool is_uncommitted, is_removed;
+    } rows[] = {
+        {"expired for more than 30 days", JOB, CROWDED, DAYS_AFTER_EXPIRY(30) + 1,
+         .is_removed = true},
+        {"expired for exactly 30 days", JOB, CROWDED, DAYS_AFTER_EXPIRY(30), .is_removed = false},
+        {"not expired", JOB, CROWDED, .now_ms = 0, .is_removed = false},
+        {"a spacious table", JOB, SPACIOUS, DAYS_AFTER_EXPIRY(99), .is_removed = false},
+        {"changed since the last commit", JOB, CROWDED, DAYS_AFTER_EXPIRY(99),
+         .is_uncommitted = true, .is_removed = false},
+        {"no expiry", "job 2" DETAILS "parent=admin", CROWDED, EXPIRY_MS, .is_removed = false},
+        {"a user with policies", "job 2" DETAILS EXPIRY " policies=a", CROWDED,
+         DAYS_AFTER_EXPIRY(99), .is_removed = false},
+        {"a plain access key", "job 2 read," EXPIRY, CROWDED, DAYS_AFTER_EXPIRY(99),
+         .is_removed = false},
     };
 
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    FOR_EACH (row, rows) {
         account_table_set(&table, "admin", ADMIN);
-        account_table_set(&table, "job", cases[i].line);
-        if (!cases[i].is_new)
+        account_table_set(&table, "job", row->line);
+        if (!row->is_uncommitted)
             commit();
 
-        account_space_reclaim(&table, cases[i].limit, cases[i].now_ms, &names);
-        ck_assert_msg(!account_table_line(&table, "job") == cases[i].is_removed, "case %zu", i);
-        ck_assert_str_eq(buf_text(&names), cases[i].is_removed ? "job " : "");
-        clear();
+        account_space_reclaim(&table, row->limit, row->now_ms, &removed_names);
+
+        bool is_removed = account_table_line(&table, "job") == NULL;
+        ck_row(is_removed == row->is_removed);
+        ck_assert_str_eq(buf_text(&removed_names), is_removed ? "job " : "");
+        reset();
     }
 }
 END_TEST
 
-START_TEST(no_old_file_brings_them_back)
+START_TEST(no_old_file_brings_back_a_dropped_service_account)
 {
     static const struct {
+        const char *name;
         enum account_source source;
         bool has_revision_line;
-    } cases[] = {{SOURCE_MIRROR, true}, {SOURCE_MIRROR, false}, {SOURCE_IMPORT, false}};
+    } rows[] = {
+        {"a mirror", SOURCE_MIRROR, .has_revision_line = true},
+        {"a mirror without its revision", SOURCE_MIRROR, .has_revision_line = false},
+        {"an imported file", SOURCE_IMPORT, .has_revision_line = false},
+    };
 
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        SCOPED_BUF file = BUF_INIT, why = BUF_INIT;
+    FOR_EACH (row, rows) {
+        SCOPED_BUF file = BUF_INIT;
         buf_adds(&file, ADMIN "\n" JOB "\n");
-        ck_assert(!account_merge(&table, &file, cases[i].source, &why));
+        SCOPED_BUF why = BUF_INIT;
+        ck_row(account_merge(&table, &file, row->source, &why) == ST_OK);
         commit();
-        if (cases[i].has_revision_line)
+        if (row->has_revision_line)
             revision_line_add(&file, table.revision, &table);
 
-        account_space_reclaim(&table, 1, EXPIRY_MS + 99 * DAY_MS, &names);
-        ck_assert_str_eq(buf_text(&names), "job ");
+        const size_t tiny_limit = 1;
+        account_space_reclaim(&table, tiny_limit, DAYS_AFTER_EXPIRY(99), &removed_names);
+        ck_assert_str_eq(buf_text(&removed_names), "job ");
         commit();
 
-        ck_assert(!account_merge(&table, &file, cases[i].source, &why));
-        ck_assert_msg(!account_table_line(&table, "job") && !table.refused.len, "case %zu", i);
-        clear();
+        ck_row(account_merge(&table, &file, row->source, &why) == ST_OK);
+        ck_row(account_table_line(&table, "job") == NULL);
+        ck_row(table.refused.len == 0);
+        reset();
     }
 }
 END_TEST
 
-/* The test adds and removes 6,000 access keys, but a table remembers only 2,000 removals. */
-START_TEST(removals_are_bounded)
+/* Adds and removes 100 access keys in one commit. The numbers in their names have three digits. */
+static void add_and_remove_100_access_keys(unsigned batch)
 {
-    char name[32], line[64];
-    size_t halfway = 0;
+    for (unsigned i = 0; i < 100; i++) {
+        char name[32];
+        (void)snprintf(name, sizeof name, "key-%u-%u", 100 + batch, 100 + i);
+        char line[64];
+        (void)snprintf(line, sizeof line, "%s secret read", name);
+        account_table_set(&table, name, line);
+        account_table_set(&table, name, NULL);
+    }
+    commit();
+}
+
+/* The test adds and removes 6,000 access keys, but a table remembers only 2,000 removals. */
+START_TEST(removals_do_not_make_the_table_grow_without_limit)
+{
+    enum { BATCHES = 60 };
     account_table_set(&table, "admin", ADMIN);
 
-    for (unsigned round = 100; round < 160; round++) {
-        for (unsigned i = 100; i < 200; i++) {
-            (void)snprintf(name, sizeof name, "key-%u-%u", round, i);
-            (void)snprintf(line, sizeof line, "%s secret read", name);
-            account_table_set(&table, name, line);
-            account_table_set(&table, name, NULL);
-        }
-        commit();
-        if (round == 130)
-            halfway = text.len;
+    size_t size_halfway = 0;
+    for (unsigned batch = 0; batch < BATCHES; batch++) {
+        add_and_remove_100_access_keys(batch);
+        if (batch == BATCHES / 2)
+            size_halfway = stored_form.len;
     }
 
     /* The table has nearly stopped growing, and removals do not count as used space. */
-    ck_assert_uint_le(text.len, halfway + halfway / 10);
-    ck_assert_uint_eq(account_space_percent(&table, 10000), 0);
-    clear();
+    ck_assert_uint_le(stored_form.len, size_halfway + size_halfway / 10);
+    const size_t limit = 10000;
+    ck_assert_uint_eq(account_space_percent(&table, limit), 0);
+    reset();
 }
 END_TEST
 
@@ -138,21 +162,23 @@ START_TEST(no_revocation_raises_the_demand)
         const char *name, *before, *after;
         bool raises;
     } rows[] = {
-        {"a rotation", "a 1 read", "a 0123456789abcdef0123456789abcdef read", false},
+        {"a rotation", "a 1 read", "a 0123456789abcdef0123456789abcdef read", .raises = false},
         {"disabling", "a 1 read", "a 1 read,expires=1970-01-01T00:00:01Z #+iam status=disabled",
-         false},
-        {"a removal", "a 1 read", NULL, false},
-        {"a long secret key", "a 1 read", "a 0123456789abcdef0123456789abcdef012345678 read", true},
-        {"another prefix", "a 1 read /a/", "a 1 read /a/ /b/", true},
-        {"a new access key", NULL, "a 1" DETAILS "policies= status=disabled", true},
+         .raises = false},
+        {"a removal", "a 1 read", NULL, .raises = false},
+        {"a long secret key", "a 1 read", "a 0123456789abcdef0123456789abcdef012345678 read",
+         .raises = true},
+        {"another prefix", "a 1 read /a/", "a 1 read /a/ /b/", .raises = true},
+        {"a new access key", NULL, "a 1" DETAILS "policies= status=disabled", .raises = true},
     };
 
     FOR_EACH (row, rows) {
         account_table_set(&table, "a", row->before);
         size_t before = account_space_demand(&table);
         account_table_set(&table, "a", row->after);
-        ck_row((account_space_demand(&table) > before) == row->raises);
-        clear();
+        size_t after = account_space_demand(&table);
+        ck_row((after > before) == row->raises);
+        reset();
     }
 }
 END_TEST
@@ -160,9 +186,10 @@ END_TEST
 int main(void)
 {
     const TTest *const tests[] = {only_old_service_accounts_leave_a_crowded_table,
-                                  no_old_file_brings_them_back, removals_are_bounded,
+                                  no_old_file_brings_back_a_dropped_service_account,
+                                  removals_do_not_make_the_table_grow_without_limit,
                                   no_revocation_raises_the_demand, NULL};
-    Suite *suite = suite_create("account_space");
+    Suite *suite = suite_create("common_account_space");
     suite_case(suite, "account_space", tests);
     return suite_run(suite);
 }

@@ -8,42 +8,53 @@
 
 #include "common/access/claimed_access_key.h"
 #include "common/http/http_head.h"
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 
-START_TEST(claims_are_read_and_concealed)
+START_TEST(the_claimed_access_key_is_read_and_concealed)
 {
     static const struct {
-        const char *query, *header, *claimed, *concealed;
-    } cases[] = {
-        {"", "AWS4-HMAC-SHA256 Signature=ab, Credential=gallery/20300101/r", "gallery", "gall..."},
-        {"", "aws4-hmac-sha256 Credential=ann,Signature=ab", "ann", "ann"},
-        {"", "AWS  root:signature", "root", "root"},
-        {"", "basic YTpzZWNyZXQ=", "a", "a"}, /* This is "a:secret" in base64. */
-        {"", "Basic !", "", ""},
-        {"", "Bearer token", "", ""},
-        {"", "", "", ""},
-        /* The query takes precedence over the Authorization header. */
-        {"X-Amz-Credential=gallery%2F20300101", "AWS root:signature", "gallery", "gall..."},
-        {"AWSAccessKeyId=a%0Ab%C3%A9", "", "a\nbé", "a?b?..."},
+        const char *name, *query, *authorization, *claimed, *concealed;
+    } rows[] = {
+        {"signature version 4", .query = "",
+         .authorization = "AWS4-HMAC-SHA256 Signature=ab, Credential=gallery/20300101/r",
+         .claimed = "gallery", .concealed = "gall..."},
+        {"lower case, and no scope", .query = "",
+         .authorization = "aws4-hmac-sha256 Credential=ann,Signature=ab", .claimed = "ann",
+         .concealed = "ann"},
+        {"signature version 2", .query = "", .authorization = "AWS  root:signature",
+         .claimed = "root", .concealed = "root"},
+        {"Basic with a:secret in base64", .query = "",
+         .authorization = "basic YTpzZWNyZXQ=", .claimed = "a", .concealed = "a"},
+        {"invalid base64", .query = "", .authorization = "Basic !", .claimed = "", .concealed = ""},
+        {"a bearer token", .query = "", .authorization = "Bearer token", .claimed = "",
+         .concealed = ""},
+        {"an empty header", .query = "", .authorization = "", .claimed = "", .concealed = ""},
+        {"the query takes precedence", .query = "X-Amz-Credential=gallery%2F20300101",
+         .authorization = "AWS root:signature", .claimed = "gallery", .concealed = "gall..."},
+        {"unprintable characters", .query = "AWSAccessKeyId=a%0Ab%C3%A9", .authorization = "",
+         .claimed = "a\nbé", .concealed = "a?b?..."},
     };
 
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        const struct http_head head = {.query = cases[i].query,
-                                       .query_len = strlen(cases[i].query),
-                                       .headers = {{"Authorization", cases[i].header}},
+    FOR_EACH (row, rows) {
+        const struct http_head head = {.query = row->query,
+                                       .query_len = strlen(row->query),
+                                       .headers = {{"Authorization", row->authorization}},
                                        .header_count = 1};
-        char claimed[CLAIMED_ACCESS_KEY_SIZE];
-        claimed_access_key_read(&head, claimed);
-        ck_assert_str_eq(claimed, cases[i].claimed);
-        claimed_access_key_conceal(claimed);
-        ck_assert_str_eq(claimed, cases[i].concealed);
+
+        char access_key[CLAIMED_ACCESS_KEY_SIZE];
+        claimed_access_key_read(&head, access_key);
+        ck_row(strcmp(access_key, row->claimed) == 0);
+
+        claimed_access_key_conceal(access_key);
+        ck_row(strcmp(access_key, row->concealed) == 0);
     }
 }
 END_TEST
 
 int main(void)
 {
+    const TTest *const tests[] = {the_claimed_access_key_is_read_and_concealed, NULL};
     Suite *suite = suite_create("common_claimed_access_key");
-    suite_case(suite, "claim", (const TTest *const[]){claims_are_read_and_concealed, NULL});
+    suite_case(suite, "claim", tests);
     return suite_run(suite);
 }

@@ -5,7 +5,7 @@
 #include "common/access/accounts/credentials.h"
 #include "common/access/accounts/credentials_edit.h"
 #include "common/base/buf.h"
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 
 enum { LINES_MAX = 8, ROUNDS = 500 };
 
@@ -13,9 +13,24 @@ enum { LINES_MAX = 8, ROUNDS = 500 };
  * UTF-16, U+010A and U+0A0D contain the bytes of LF and CR. */
 static const char *const samples[] = {"# \u010a \u0a0d", "a b read", "#\U0001f511", " "};
 
+static const char *const encodings[] = {"UTF-8", "UTF-16LE", "UTF-16BE"};
+static const char *const endings[] = {"\n", "\r\n", "\r"};
+
+static unsigned seed = 1;
+
+static unsigned random_below(unsigned limit)
+{
+    return (unsigned)rand_r(&seed) % limit;
+}
+
+#define RANDOM_ELEMENT(array) ((array)[random_below(ROW_COUNT(array))])
+
+/* Appends UTF-8 text in another encoding. */
 static void encode(struct buf *out, const char *encoding, const char *text)
 {
-    char bytes[100], *to = bytes, *from = (char *)text;
+    char bytes[100];
+    char *to = bytes;
+    char *from = (char *)text;
     size_t left = strlen(text), space = sizeof bytes;
     iconv_t converter = iconv_open(encoding, "UTF-8");
     ck_assert_uint_eq(iconv(converter, &from, &left, &to, &space), 0);
@@ -23,41 +38,48 @@ static void encode(struct buf *out, const char *encoding, const char *text)
     buf_add(out, bytes, (size_t)(to - bytes));
 }
 
-START_TEST(other_lines_keep_their_bytes)
+static void encode_line(struct buf *out, const char *encoding, const char *line, const char *ending)
 {
-    static const char *const encodings[] = {"UTF-8", "UTF-16LE", "UTF-16BE"};
-    static const char *const endings[] = {"\n", "\r\n", "\r"};
+    encode(out, encoding, line);
+    encode(out, encoding, ending);
+}
 
-    unsigned seed = 1;
+START_TEST(an_edit_of_one_line_keeps_the_bytes_of_the_other_lines)
+{
+    enum { APPEND = 0 }; /* Lines count from 1, and this number appends a line. */
+
     for (int round = 0; round < ROUNDS; round++) {
-        const char *encoding = encodings[rand_r(&seed) % 3], *ending = endings[rand_r(&seed) % 3];
-        unsigned count = 1 + (unsigned)rand_r(&seed) % LINES_MAX;
-        /* The edit replaces line `number` with `line`. The number 0 appends the line, and a NULL
-         * `line` removes the old line. */
-        unsigned number = (unsigned)rand_r(&seed) % (count + 1);
-        const char *line = number && rand_r(&seed) % 2 ? NULL : samples[rand_r(&seed) % 4];
-        struct buf before = BUF_INIT, expected = BUF_INIT, got = BUF_INIT;
+        const char *encoding = RANDOM_ELEMENT(encodings);
+        const char *ending = RANDOM_ELEMENT(endings);
+        unsigned line_count = 1 + random_below(LINES_MAX);
+        unsigned edited_number = random_below(line_count + 1);
+        bool removes_line = edited_number != APPEND && random_below(2);
+        const char *new_line = removes_line ? NULL : RANDOM_ELEMENT(samples);
 
-        if (rand_r(&seed) % 2) {
+        /* Write the file as it is before the edit, and as it must be afterwards. */
+        SCOPED_BUF before = BUF_INIT;
+        SCOPED_BUF expected = BUF_INIT;
+        bool has_byte_order_mark = random_below(2);
+        if (has_byte_order_mark) {
             encode(&before, encoding, "\ufeff");
             encode(&expected, encoding, "\ufeff");
         }
-        for (unsigned i = 1; i <= count + !number; i++) {
-            const char *old = i <= count ? samples[rand_r(&seed) % 4] : NULL;
-            const char *wanted = i == number || !old ? line : old;
-            encode(&before, encoding, old ? old : "");
-            encode(&before, encoding, old ? ending : "");
-            encode(&expected, encoding, wanted ? wanted : "");
-            encode(&expected, encoding, wanted ? ending : "");
+        for (unsigned number = 1; number <= line_count; number++) {
+            const char *old_line = RANDOM_ELEMENT(samples);
+            encode_line(&before, encoding, old_line, ending);
+            if (number != edited_number)
+                encode_line(&expected, encoding, old_line, ending);
+            else if (!removes_line)
+                encode_line(&expected, encoding, new_line, ending);
         }
+        if (edited_number == APPEND)
+            encode_line(&expected, encoding, new_line, ending);
 
-        ck_assert(credentials_edit_line(&got, &before, number, line));
-        ck_assert_uint_eq(got.len, expected.len);
-        ck_assert_mem_eq(buf_text(&got), buf_text(&expected), got.len);
+        SCOPED_BUF edited = BUF_INIT;
+        ck_assert(credentials_edit_line(&edited, &before, edited_number, new_line));
 
-        buf_free(&before);
-        buf_free(&expected);
-        buf_free(&got);
+        ck_assert_uint_eq(edited.len, expected.len);
+        ck_assert_mem_eq(buf_text(&edited), buf_text(&expected), edited.len);
     }
 }
 END_TEST
@@ -85,9 +107,9 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {other_lines_keep_their_bytes,
+    const TTest *const tests[] = {an_edit_of_one_line_keeps_the_bytes_of_the_other_lines,
                                   download_is_a_prefix_after_the_permissions, NULL};
-    Suite *suite = suite_create("credentials_edit");
+    Suite *suite = suite_create("common_credentials_edit");
     suite_case(suite, "credentials_edit", tests);
     return suite_run(suite);
 }

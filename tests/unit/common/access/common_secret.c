@@ -15,8 +15,11 @@
 #include "tests/unit/common/access/token_fixture.h"
 #include "tests/unit/fake.h"
 
+/* Parts of the refusals of a signature and of a ticket that do not match their request. */
 #define FORGED  "different cluster secret"
 #define MISUSED "not for this request"
+
+enum { LIFETIME_S = 15 * 60 };
 
 static int64_t elapsed_s;
 
@@ -31,24 +34,24 @@ START_TEST(a_signature_is_for_one_request_and_15_minutes)
         const char *name, *from, *to, *cause;
         int after_s;
     } rows[] = {
-        {"the last second", .after_s = 900},
-        {"too late", .after_s = 901, .cause = "clocks"},
-        {"a clock that is behind", .after_s = -900},
-        {"a clock that is too far behind", .after_s = -901, .cause = "clocks"},
-        {"HEAD for GET", .from = "GET", "HEAD"},
-        {"another encoding of the path", .from = "/path", "/%70ath"},
-        {"a header from a proxy", .from = "Host", "Via: proxy\r\nHost"},
-        {"another method", .from = "GET", "DELETE", FORGED},
-        {"another path", .from = "/path", "/patch", FORGED},
-        {"another query", .from = "a=1", "a=2", FORGED},
-        {"another host", .from = "Host: h", "Host: i", FORGED},
-        {"a later expiry", .from = "1800000900", "1800000901", FORGED},
-        {"a longer proof", .from = "\r\n\r\n", "0\r\n\r\n", FORGED},
-        {"an internal header", .from = "Host", "larder-other: 1\r\nHost", FORGED},
-        {"an MD5", .from = "Host", "content-md5: 1\r\nHost", FORGED},
-        {"a type", .from = "Host", "content-type: a/b\r\nHost", FORGED},
-        {"metadata", .from = "Host", "x-amz-meta-a: 1\r\nHost", FORGED},
-        {"no signature", .from = HEADER_SIGNATURE, "Other", "only signed"},
+        {"the last second", .after_s = LIFETIME_S},
+        {"too late", .after_s = LIFETIME_S + 1, .cause = "clocks"},
+        {"a clock that is behind", .after_s = -LIFETIME_S},
+        {"a clock that is too far behind", .after_s = -LIFETIME_S - 1, .cause = "clocks"},
+        {"HEAD for GET", .from = "GET", .to = "HEAD"},
+        {"another encoding of the path", .from = "/path", .to = "/%70ath"},
+        {"a header from a proxy", .from = "Host", .to = "Via: proxy\r\nHost"},
+        {"another method", .from = "GET", .to = "DELETE", .cause = FORGED},
+        {"another path", .from = "/path", .to = "/patch", .cause = FORGED},
+        {"another query", .from = "a=1", .to = "a=2", .cause = FORGED},
+        {"another host", .from = "Host: h", .to = "Host: i", .cause = FORGED},
+        {"a later expiry", .from = "1800000900", .to = "1800000901", .cause = FORGED},
+        {"a longer proof", .from = "\r\n\r\n", .to = "0\r\n\r\n", .cause = FORGED},
+        {"an internal header", .from = "Host", .to = "larder-other: 1\r\nHost", .cause = FORGED},
+        {"an MD5", .from = "Host", .to = "content-md5: 1\r\nHost", .cause = FORGED},
+        {"a type", .from = "Host", .to = "content-type: a/b\r\nHost", .cause = FORGED},
+        {"metadata", .from = "Host", .to = "x-amz-meta-a: 1\r\nHost", .cause = FORGED},
+        {"no signature", .from = HEADER_SIGNATURE, .to = "Other", .cause = "only signed"},
     };
 
     use_secret(CLUSTER_SECRET);
@@ -63,12 +66,14 @@ START_TEST(a_signature_is_for_one_request_and_15_minutes)
         elapsed_s = row->after_s;
         ck_assert(!http_head_parse(&head, text.data, text.len));
         assert_cause(row->name, secret_refusal(&head, TICKET_FOR_VOLUME), row->cause);
-        ck_assert_msg(secret_has_signed(&head) == !row->cause, "%s", row->name);
+        bool should_be_accepted = row->cause == NULL;
+        ck_row(secret_has_signed(&head) == should_be_accepted);
     }
 }
 END_TEST
 
-/* Redirects a GET of `target` to the same target, and replaces that with the new one. */
+/* Adds a ticket to `target`, as a server does when it redirects a GET to the same path and query.
+ * If `holder` is not NULL, the ticket is issued for that access key. */
 static void redirect(struct buf *target, enum ticket_for server, const char *holder)
 {
     const struct http_head *request = head_of("GET", target->data, "");
@@ -86,14 +91,14 @@ START_TEST(a_ticket_is_for_one_request_and_15_minutes)
         enum ticket_for server;
         int after_s;
     } rows[] = {
-        {"the last second", .after_s = 900},
-        {"too late", .after_s = 901, .cause = "expired"},
+        {"the last second", .after_s = LIFETIME_S},
+        {"too late", .after_s = LIFETIME_S + 1, .cause = "expired"},
         {"HEAD for GET", .method = "HEAD"},
         {"another method", .method = "PUT", .cause = MISUSED},
         {"another kind of server", .server = TICKET_FOR_MASTER, .cause = MISUSED},
-        {"another path", .from = "/path", "/patch", MISUSED},
-        {"another query", .from = "a=1", "a=2", MISUSED},
-        {"a later expiry", .from = "1800000900", "1800000901", MISUSED},
+        {"another path", .from = "/path", .to = "/patch", .cause = MISUSED},
+        {"another query", .from = "a=1", .to = "a=2", .cause = MISUSED},
+        {"a later expiry", .from = "1800000900", .to = "1800000901", .cause = MISUSED},
     };
 
     use_secret(CLUSTER_SECRET);
@@ -135,13 +140,14 @@ START_TEST(a_second_redirect_keeps_the_expiry_and_the_holder)
         redirect(&target, TICKET_FOR_VOLUME, row->holder);
 
         /* A redirect in the last second yields a valid ticket for the same holder. */
-        elapsed_s = 900;
+        elapsed_s = LIFETIME_S;
         redirect(&target, TICKET_FOR_MASTER, NULL);
         const struct http_head *head = head_of("GET", target.data, "");
         assert_cause(row->name, secret_refusal(head, TICKET_FOR_MASTER), NULL);
-        ck_assert(secret_is_claimed(head) && !secret_has_signed(head));
-        assert_text(row->name, secret_ticket_holder(head, holder, sizeof holder) ? holder : NULL,
-                    row->holder);
+        ck_row(secret_is_claimed(head));
+        ck_row(!secret_has_signed(head));
+        bool has_holder = secret_ticket_holder(head, holder, sizeof holder);
+        assert_text(row->name, has_holder ? holder : NULL, row->holder);
 
         /* It expires when the first ticket would have. */
         elapsed_s++;
@@ -160,7 +166,7 @@ START_TEST(a_ticket_from_the_future_extends_nothing)
     use_secret(CLUSTER_SECRET);
     buf_adds(&target, "/path?larder-ticket=1900000000.0");
     redirect(&target, TICKET_FOR_MASTER, NULL);
-    assert_cause("the new ticket", target.data, "/path?larder-ticket=1800000900.");
+    ck_assert_ptr_nonnull(strstr(target.data, "/path?larder-ticket=1800000900."));
 }
 END_TEST
 
@@ -172,13 +178,13 @@ START_TEST(a_browsers_address_is_proven_for_one_request_and_15_minutes)
         const char *name, *from, *to, *target, *proven;
         int after_s;
     } rows[] = {
-        {"the last second", .after_s = 900, .proven = "192.0.2.1"},
-        {"too late", .after_s = 901},
-        {"a clock that is behind", .after_s = -900, .proven = "192.0.2.1"},
-        {"a clock that is too far behind", .after_s = -901},
-        {"another address", .from = "192.0.2.1", "192.0.2.2"},
+        {"the last second", .after_s = LIFETIME_S, .proven = "192.0.2.1"},
+        {"too late", .after_s = LIFETIME_S + 1},
+        {"a clock that is behind", .after_s = -LIFETIME_S, .proven = "192.0.2.1"},
+        {"a clock that is too far behind", .after_s = -LIFETIME_S - 1},
+        {"another address", .from = "192.0.2.1", .to = "192.0.2.2"},
         {"another request", .target = "/other"},
-        {"the proof as a signature", .from = HEADER_BROWSER_PROOF, HEADER_SIGNATURE},
+        {"the proof as a signature", .from = HEADER_BROWSER_PROOF, .to = HEADER_SIGNATURE},
     };
 
     use_secret(CLUSTER_SECRET);
@@ -195,23 +201,34 @@ START_TEST(a_browsers_address_is_proven_for_one_request_and_15_minutes)
 }
 END_TEST
 
-START_TEST(without_a_secret_nothing_is_signed)
+START_TEST(without_a_secret_no_signature_is_valid)
 {
     /* The proof was made with a key of zeros. */
-    ck_assert(!secret_has_signed(head_of(
+    const struct http_head *head = head_of(
         "GET", "/",
         HEADER_SIGNATURE ": 1800000900."
-                         "308121cc49370036e3270cf758d6a0cfc4192a194dbf5abaf71110c18b96a9b4\r\n")));
-    unsigned char key[SECRET_DERIVED_SIZE];
-    char why[SECRET_WHY];
+                         "308121cc49370036e3270cf758d6a0cfc4192a194dbf5abaf71110c18b96a9b4\r\n");
 
-    /* White space does not count, so this secret has only 15 characters. */
-    ck_assert(!secret_setup(file_with("01234567 89abcde\n"), why) && strstr(why, "fewer than 16"));
-    ck_assert(!secret_is_set() && !secret_derive("a", key) && !secret_derive_previous("a", key));
+    ck_assert(!secret_has_signed(head));
 }
 END_TEST
 
-/* A row without a `result` expects the decryption to fail. */
+START_TEST(a_short_secret_is_refused_and_derives_no_keys)
+{
+    /* White space does not count, so this secret has only 15 characters. */
+    char why[SECRET_WHY];
+    ck_assert(!secret_setup(file_with("01234567 89abcde\n"), why));
+
+    ck_assert_ptr_nonnull(strstr(why, "fewer than 16"));
+    ck_assert(!secret_is_set());
+    unsigned char key[SECRET_DERIVED_SIZE];
+    ck_assert(!secret_derive("a", key));
+    ck_assert(!secret_derive_previous("a", key));
+}
+END_TEST
+
+/* The text is encrypted with CLUSTER_SECRET for the purpose "request". Each row says what differs
+ * when it is decrypted. */
 START_TEST(only_the_same_secret_and_purpose_decrypt)
 {
     static const struct {
@@ -223,33 +240,38 @@ START_TEST(only_the_same_secret_and_purpose_decrypt)
         /* The secret has a byte order mark, a space and CRLF, which are all ignored. */
         {"a file from another editor", .secret = "\357\273\27701234567 89abcdef\r\n",
          .result = DECRYPTED},
-        {"another secret", .secret = ANOTHER_SECRET},
+        {"another secret", .secret = ANOTHER_SECRET, .result = DECRYPT_FAILED},
         {"the previous secret", .secret = ANOTHER_SECRET, .previous = CLUSTER_SECRET,
          .result = DECRYPTED_PREVIOUS},
         {"the new secret", .previous = ANOTHER_SECRET, .result = DECRYPTED},
-        {"another purpose", .purpose = "response"},
-        {"a changed text", .is_changed = true},
+        {"another purpose", .purpose = "response", .result = DECRYPT_FAILED},
+        {"a changed text", .is_changed = true, .result = DECRYPT_FAILED},
     };
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF text = BUF_INIT, box = BUF_INIT, again = BUF_INIT;
+        SCOPED_BUF text = BUF_INIT, encrypted = BUF_INIT, encrypted_again = BUF_INIT;
         char why[SECRET_WHY];
         use_secret(CLUSTER_SECRET);
         buf_adds(&text, "text");
 
         /* Two encryptions of the same text differ. */
-        ck_assert(secret_encrypt(&box, "request", &text) &&
-                  secret_encrypt(&again, "request", &text));
-        ck_assert(!buf_equal(&box, &again));
+        ck_assert(secret_encrypt(&encrypted, "request", &text));
+        ck_assert(secret_encrypt(&encrypted_again, "request", &text));
+        ck_assert(!buf_equal(&encrypted, &encrypted_again));
 
-        if (row->is_changed)
-            box.data[17] = box.data[17] == 'A' ? 'B' : 'A';
+        if (row->is_changed) {
+            char *some_character = &encrypted.data[17];
+            *some_character = *some_character == 'A' ? 'B' : 'A';
+        }
         use_secret(or_else(row->secret, CLUSTER_SECRET));
-        ck_assert(secret_setup_previous(row->previous ? file_with(row->previous) : NULL, why));
-        ck_assert_msg(secret_decrypt(&text, or_else(row->purpose, "request"), box.data, box.len) ==
-                          row->result,
-                      "%s", row->name);
-        assert_text(row->name, buf_text(&text), row->result ? "text" : "");
+        const char *previous_file = row->previous ? file_with(row->previous) : NULL;
+        ck_assert(secret_setup_previous(previous_file, why));
+
+        const char *purpose = or_else(row->purpose, "request");
+        enum decrypted result = secret_decrypt(&text, purpose, encrypted.data, encrypted.len);
+
+        ck_row(result == row->result);
+        assert_text(row->name, buf_text(&text), result == DECRYPT_FAILED ? "" : "text");
     }
 }
 END_TEST
@@ -261,10 +283,11 @@ int main(void)
                                   a_second_redirect_keeps_the_expiry_and_the_holder,
                                   a_ticket_from_the_future_extends_nothing,
                                   a_browsers_address_is_proven_for_one_request_and_15_minutes,
-                                  without_a_secret_nothing_is_signed,
+                                  without_a_secret_no_signature_is_valid,
+                                  a_short_secret_is_refused_and_derives_no_keys,
                                   only_the_same_secret_and_purpose_decrypt,
                                   NULL};
-    Suite *suite = suite_create("secret");
+    Suite *suite = suite_create("common_secret");
     suite_case(suite, "secret", tests);
     return suite_run(suite);
 }

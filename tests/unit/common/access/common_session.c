@@ -15,16 +15,20 @@
 #include "tests/fuzz/web_session_checks.h"
 #include "tests/unit/common/access/token_fixture.h"
 
-#define KEY             "ASIA0123456789ABCDEF"
+#define ACCESS_KEY      "ASIA0123456789ABCDEF"
 #define ANN             "ann secret read,write /ann/\n"
 #define SIGN_IN(secret) WEB_SECRET_ENTRY " " secret " download #+iam document={}\n"
 #define ISSUER          "https://issuer.example"
 #define IN_A_MINUTE     "expires=2027-01-01T00:01:00Z"
 #define NOW_S           UINT64_C(1798761600) /* 2027-01-01 */
+/* The subject "job" with the audience "jobs". Its name and its policies are empty. */
+#define WORKLOAD "s3 job   jobs"
+
+enum { LIFETIME_S = 15 * 60 };
 
 /* `policies` are those that a claim may name, and `subjects` get policies without a claim. The
  * policy "absent" does not exist. */
-static const struct oidc_options usual = {
+static const struct oidc_options usual_options = {
     .issuer = ISSUER,
     .client_id = "larder",
     .admin = "operators",
@@ -34,11 +38,16 @@ static const struct oidc_options usual = {
 static struct credentials *credentials;
 
 /* Replaces all accounts. Unless `why_incomplete` is NULL, further accounts may exist. */
-static void load(const char *text, const char *why_incomplete)
+static void load_incomplete(const char *text, const char *why_incomplete)
 {
     SCOPED_BUF lines = BUF_INIT;
     buf_adds(&lines, text);
     ck_assert_msg(credentials_replace(credentials, &lines, why_incomplete), "%s", text);
+}
+
+static void load(const char *text)
+{
+    load_incomplete(text, NULL);
 }
 
 static void setup(void)
@@ -46,8 +55,8 @@ static void setup(void)
     static const struct policy_reader reader = {keep_document, free};
     credentials = credentials_new(&reader);
     use_secret(CLUSTER_SECRET);
-    web_session_setup(&usual);
-    load(ANN SIGN_IN("1") "anonymous - read\nroot secret keys,metrics\n", NULL);
+    web_session_setup(&usual_options);
+    load(ANN SIGN_IN("1") "anonymous - read\nroot secret keys,metrics\n");
 }
 
 static void teardown(void)
@@ -67,19 +76,19 @@ START_TEST(malformed_tokens_are_refused)
     static const struct {
         const char *name, *access_key, *content;
     } rows[] = {
-        {"nothing", KEY, ""},
-        {"no newline", KEY, "1 9 ann"},
-        {"an unknown format", KEY, "3 9 ann\n"},
-        {"the wrong format", KEY, "2 9 ann\n"},
-        {"no first space", KEY, "1_9 ann\n"},
-        {"no second space", KEY, "1 9_ann\n"},
-        {"no expiry", KEY, "1 0 ann\n"},
-        {"an expiry that overflows", KEY, "1 18446744073709552 ann\n"},
-        {"an unknown parent", KEY, "1 9 bob\n"},
-        {"an anonymous parent", KEY, "1 9 anonymous\n"},
-        {"a policy as the parent", KEY, "1 9 policy#readwrite\n"},
+        {"nothing", ACCESS_KEY, ""},
+        {"no newline", ACCESS_KEY, "1 9 ann"},
+        {"an unknown format", ACCESS_KEY, "3 9 ann\n"},
+        {"the wrong format", ACCESS_KEY, "2 9 ann\n"},
+        {"no first space", ACCESS_KEY, "1_9 ann\n"},
+        {"no second space", ACCESS_KEY, "1 9_ann\n"},
+        {"no expiry", ACCESS_KEY, "1 0 ann\n"},
+        {"an expiry that overflows", ACCESS_KEY, "1 18446744073709552 ann\n"},
+        {"an unknown parent", ACCESS_KEY, "1 9 bob\n"},
+        {"an anonymous parent", ACCESS_KEY, "1 9 anonymous\n"},
+        {"a policy as the parent", ACCESS_KEY, "1 9 policy#readwrite\n"},
         {"another prefix", "AKIA0123456789ABCDEF", "1 9 ann\n"},
-        {"a longer access key", KEY "0", "1 9 ann\n"},
+        {"a longer access key", ACCESS_KEY "0", "1 9 ann\n"},
         {"an access key with other letters", "ASIA0123456789ABCDEG", "1 9 ann\n"},
     };
 
@@ -91,34 +100,53 @@ END_TEST
 /* The masters of different releases must derive the same secret key. */
 START_TEST(the_secret_key_covers_the_parent_the_access_key_and_the_token)
 {
-    struct account *session = open_token(KEY, "1 1800000900 ann\n");
+    struct account *session = open_token(ACCESS_KEY, "1 1800000900 ann\n");
     ck_assert_str_eq(account_secret(session), "a5cc2f480239d668264632c9462e09f917edfad2");
     account_release(session);
 }
 END_TEST
 
-/* A session keeps the prefixes of its parent, and a policy in its token restricts it further. Even
- * a session of root can only read and write. */
-START_TEST(a_session_has_less_than_its_parent)
+START_TEST(a_session_keeps_the_prefixes_of_its_parent_and_its_policy_restricts_it)
 {
-    struct account *ann = open_token(KEY, "1 9 ann\n{}"), *root = open_token(KEY, "1 9 root\n");
-    ck_assert(account_may(ann, RIGHT_WRITE, "/ann/a", 6) &&
-              !account_may(ann, RIGHT_WRITE, "/b", 2));
-    ck_assert(account_is_restricted(ann) && !account_is_restricted(root));
-    ck_assert_uint_eq(account_permissions(root), RIGHT_READ | RIGHT_WRITE);
-    account_release(ann);
-    account_release(root);
+    struct account *session = open_token(ACCESS_KEY, "1 9 ann\n{}");
+
+    ck_assert(account_may(session, RIGHT_WRITE, "/ann/a", strlen("/ann/a")));
+    ck_assert(!account_may(session, RIGHT_WRITE, "/b", strlen("/b")));
+    ck_assert(account_is_restricted(session));
+    account_release(session);
 }
 END_TEST
 
-/* Issues a session for 15 minutes, to a web identity or otherwise to "ann". */
-static struct session_key issue(const char *description)
+START_TEST(even_a_session_of_root_can_only_read_and_write)
 {
-    struct session_key key = {.expires_s = NOW_S + 900};
-    struct account *parent = description ? web_session_open(credentials, description) : NULL;
-    ck_assert(description || credentials_find(credentials, "ann", &parent));
-    ck_assert(parent && !session_issue(parent, description, "", &key));
-    account_release(parent);
+    struct account *session = open_token(ACCESS_KEY, "1 9 root\n");
+
+    ck_assert(!account_is_restricted(session));
+    ck_assert_uint_eq(account_permissions(session), RIGHT_READ | RIGHT_WRITE);
+    account_release(session);
+}
+END_TEST
+
+static struct session_key issue_to_ann(void)
+{
+    struct account *ann = NULL;
+    ck_assert(credentials_find(credentials, "ann", &ann));
+    ck_assert_ptr_nonnull(ann);
+
+    struct session_key key = {.expires_s = NOW_S + LIFETIME_S};
+    ck_assert(!session_issue(ann, NULL, "", &key));
+    account_release(ann);
+    return key;
+}
+
+static struct session_key issue_to_web_identity(const char *description)
+{
+    struct account *identity = web_session_open(credentials, description);
+    ck_assert_ptr_nonnull(identity);
+
+    struct session_key key = {.expires_s = NOW_S + LIFETIME_S};
+    ck_assert(!session_issue(identity, description, "", &key));
+    account_release(identity);
     return key;
 }
 
@@ -134,62 +162,83 @@ static enum status send_request(const struct session_key *key, unsigned after_s,
     signature_sign(&lines, key->access_key, key->secret, key->token.data, "GET", "h", "/",
                    context.now_ms);
     credentials_set_time(credentials, context.now_ms);
-    enum status st =
+    enum status status =
         signature_check(credentials, head_of("GET", "/", lines.data), &context, &signer);
-    ck_assert(signer.session_expired == (st == ST_EXPIRED));
-    ck_assert(!signer.account == (st && st != ST_EXPIRED));
+
+    ck_assert(signer.session_expired == (status == ST_EXPIRED));
+    bool knows_signer = signer.account != NULL;
+    ck_assert(knows_signer == (status == ST_OK || status == ST_EXPIRED));
     account_release(signer.account);
-    return st;
+    return status;
 }
 
-/* Each row issues a session, replaces the accounts if it has `accounts`, and sends a request
+static bool is_accepted_now(const struct session_key *key)
+{
+    const unsigned after_s = 0;
+    const unsigned age_s = 0;
+    const bool is_native = false;
+    return send_request(key, after_s, age_s, is_native) == ST_OK;
+}
+
+/* Each row issues a session to ann or to `identity`, replaces the accounts if it has `accounts`,
+ * and sends a request
  * `after_s` seconds later. With `is_permanent`, it signs with the parent's own access key. */
-START_TEST(what_ends_a_session)
+START_TEST(a_session_ends_with_its_expiry_or_its_parent)
 {
     static const struct {
         const char *name, *identity, *accounts, *incomplete;
         unsigned after_s, age_s;
         bool is_native, is_permanent;
-        enum status st;
+        enum status status;
     } rows[] = {
-        {"the last second", .after_s = 899},
-        {"its expiry", .after_s = 900, .st = ST_EXPIRED},
-        {"a request that arrived in time", .after_s = 909, .age_s = 10},
-        {"a request that arrived too late", .after_s = 910, .age_s = 10, .st = ST_EXPIRED},
-        {"the parent's last second", .accounts = "ann secret read," IN_A_MINUTE, .after_s = 59},
+        {"the last second", .after_s = LIFETIME_S - 1, .status = ST_OK},
+        {"its expiry", .after_s = LIFETIME_S, .status = ST_EXPIRED},
+        {"a request that arrived in time", .after_s = LIFETIME_S + 9, .age_s = 10, .status = ST_OK},
+        {"a request that arrived too late", .after_s = LIFETIME_S + 10, .age_s = 10,
+         .status = ST_EXPIRED},
+        {"the parent's last second", .accounts = "ann secret read," IN_A_MINUTE, .after_s = 59,
+         .status = ST_OK},
         {"the parent's expiry", .accounts = "ann secret read," IN_A_MINUTE, .after_s = 60,
-         .st = ST_EXPIRED},
+         .status = ST_EXPIRED},
         {"a parent that expires later", .accounts = "ann secret read,expires=2030-01-01",
-         .after_s = 900, .st = ST_EXPIRED},
-        {"a rotated parent", .accounts = "ann other read", .st = ST_SIGNATURE},
-        {"a removed parent", .accounts = "bob secret read", .st = ST_SIGNATURE},
+         .after_s = LIFETIME_S, .status = ST_EXPIRED},
+        {"a rotated parent", .accounts = "ann other read", .status = ST_SIGNATURE},
+        {"a removed parent", .accounts = "bob secret read", .status = ST_SIGNATURE},
         {"a disabled parent", .accounts = "ann secret read #+iam status=disabled",
-         .st = ST_NO_ACCOUNT},
+         .status = ST_NO_ACCOUNT},
         {"a parent that may still arrive", .accounts = "bob secret read", .incomplete = "wait",
-         .st = ST_LAGGING},
-        {"the native port", .is_native = true, .st = ST_NO_ACCOUNT},
+         .status = ST_LAGGING},
+        {"the native port", .is_native = true, .status = ST_NO_ACCOUNT},
         {"the parent itself, in time", .is_permanent = true,
-         .accounts = "ann secret read," IN_A_MINUTE, .after_s = 59},
+         .accounts = "ann secret read," IN_A_MINUTE, .after_s = 59, .status = ST_OK},
         {"the parent itself, too late", .is_permanent = true,
-         .accounts = "ann secret read," IN_A_MINUTE, .after_s = 60, .st = ST_NO_ACCOUNT},
-        {"a workload", "s3 job   jobs", .after_s = 899},
-        {"a workload's expiry", "s3 job   jobs", .after_s = 900, .st = ST_EXPIRED},
-        {"a workload on the native port", "s3 job   jobs", .is_native = true, .st = ST_NO_ACCOUNT},
-        {"the console on the native port", "console job   larder", .is_native = true},
-        {"an admin on the native port", "admin job   larder", .is_native = true},
-        {"a new sign-in secret", "s3 job   jobs", .accounts = SIGN_IN("2"), .st = ST_SIGNATURE},
-        {"no sign-in secret", "s3 job   jobs", .accounts = ANN, .st = ST_SIGNATURE},
+         .accounts = "ann secret read," IN_A_MINUTE, .after_s = 60, .status = ST_NO_ACCOUNT},
+        {"a workload", .identity = WORKLOAD, .after_s = LIFETIME_S - 1, .status = ST_OK},
+        {"a workload's expiry", .identity = WORKLOAD, .after_s = LIFETIME_S, .status = ST_EXPIRED},
+        {"a workload on the native port", .identity = WORKLOAD, .is_native = true,
+         .status = ST_NO_ACCOUNT},
+        {"the console on the native port", .identity = "console job   larder", .is_native = true,
+         .status = ST_OK},
+        {"an admin on the native port", .identity = "admin job   larder", .is_native = true,
+         .status = ST_OK},
+        {"a new sign-in secret", .identity = WORKLOAD, .accounts = SIGN_IN("2"),
+         .status = ST_SIGNATURE},
+        {"no sign-in secret", .identity = WORKLOAD, .accounts = ANN, .status = ST_SIGNATURE},
     };
 
     FOR_EACH (row, rows) {
-        load(ANN SIGN_IN("1"), NULL);
-        struct session_key key = row->is_permanent
-                                     ? (struct session_key){.access_key = "ann", .secret = "secret"}
-                                     : issue(row->identity);
+        load(ANN SIGN_IN("1"));
+        struct session_key key;
+        if (row->is_permanent)
+            key = (struct session_key){.access_key = "ann", .secret = "secret"};
+        else if (row->identity)
+            key = issue_to_web_identity(row->identity);
+        else
+            key = issue_to_ann();
         if (row->accounts)
-            load(row->accounts, row->incomplete);
-        enum status st = send_request(&key, row->after_s, row->age_s, row->is_native);
-        ck_assert_msg(st == row->st, "%s: %s", row->name, status_text(st));
+            load_incomplete(row->accounts, row->incomplete);
+        enum status status = send_request(&key, row->after_s, row->age_s, row->is_native);
+        ck_assert_msg(status == row->status, "%s: %s", row->name, status_text(status));
         buf_free(&key.token);
     }
 }
@@ -204,29 +253,35 @@ START_TEST(changed_options_end_sessions)
         const char *secret;
     } rows[] = {
         {"a final slash",
-         {ISSUER "/", "larder", .admin = "operators"},
-         .keeps_person = true,
-         .keeps_admin = true},
-        {"another admin value", {ISSUER, "larder", .admin = "others"}, .keeps_person = true},
-        {"no admin value", {ISSUER, .client_id = "larder"}, .keeps_person = true},
-        {"another issuer", .options = {ISSUER "/2", "larder", .admin = "operators"}},
-        {"another client", .options = {ISSUER, "other", .admin = "operators"}},
-        {"another claim", .options = {ISSUER, "larder", .claim = "roles", .admin = "operators"}},
+         .options = {.issuer = ISSUER "/", .client_id = "larder", .admin = "operators"},
+         .keeps_person = true, .keeps_admin = true},
+        {"another admin value",
+         .options = {.issuer = ISSUER, .client_id = "larder", .admin = "others"},
+         .keeps_person = true},
+        {"no admin value", .options = {.issuer = ISSUER, .client_id = "larder"},
+         .keeps_person = true},
+        {"another issuer",
+         .options = {.issuer = ISSUER "/2", .client_id = "larder", .admin = "operators"}},
+        {"another client",
+         .options = {.issuer = ISSUER, .client_id = "other", .admin = "operators"}},
+        {"another claim", .options = {.issuer = ISSUER,
+                                      .client_id = "larder",
+                                      .claim = "roles",
+                                      .admin = "operators"}},
         {"no issuer", .options = {0}},
         {"another cluster secret",
-         {ISSUER, "larder", .admin = "operators"},
+         .options = {.issuer = ISSUER, .client_id = "larder", .admin = "operators"},
          .secret = ANOTHER_SECRET},
     };
 
-    struct session_key person = issue("console ann  readonly larder"),
-                       admin = issue("admin bob   larder");
+    struct session_key person = issue_to_web_identity("console ann  readonly larder");
+    struct session_key admin = issue_to_web_identity("admin bob   larder");
     FOR_EACH (row, rows) {
         web_session_setup(row->options.issuer ? &row->options : NULL);
         use_secret(or_else(row->secret, CLUSTER_SECRET));
-        ck_assert_msg((send_request(&person, 0, 0, false) == ST_OK) == row->keeps_person, "%s",
-                      row->name);
-        ck_assert_msg((send_request(&admin, 0, 0, false) == ST_OK) == row->keeps_admin, "%s",
-                      row->name);
+
+        ck_row(is_accepted_now(&person) == row->keeps_person);
+        ck_row(is_accepted_now(&admin) == row->keeps_admin);
     }
 
     buf_free(&person.token);
@@ -244,7 +299,8 @@ START_TEST(an_identity_gets_what_the_options_grant_now)
         {"a policy that is no longer listed", "s3 ann  readwrite,readonly jobs",
          .grants = "readonly"},
         {"a removed policy", "s3 ann  absent,readonly jobs", .grants = "readonly"},
-        {"a policy that may still arrive", "s3 ann  absent,readonly jobs", "", "wait"},
+        {"a policy that may still arrive", "s3 ann  absent,readonly jobs", .grants = "",
+         .incomplete = "wait"},
         {"a claim and a subject", "s3 job  readonly jobs", .grants = "readonly,readwrite"},
         {"a name is no subject", "s3 ann job  jobs", .grants = ""},
         {"a subject with a missing policy", "s3 limited  readonly jobs", .grants = ""},
@@ -257,7 +313,7 @@ START_TEST(an_identity_gets_what_the_options_grant_now)
 
     FOR_EACH (row, rows) {
         SCOPED_BUF grants = BUF_INIT;
-        load(SIGN_IN("1"), row->incomplete);
+        load_incomplete(SIGN_IN("1"), row->incomplete);
         struct account *identity = web_session_open(credentials, row->description);
         if (identity)
             add_grants(&grants, identity);
@@ -267,17 +323,22 @@ START_TEST(an_identity_gets_what_the_options_grant_now)
 }
 END_TEST
 
-START_TEST(long_subjects_stay_distinct)
+/* Opens a web identity whose subject is this digit after 254 zeros. */
+static struct account *open_long_subject(int last_digit)
 {
-    struct account *identities[2];
-    for (int i = 0; i < 2; i++) {
-        SCOPED_BUF description = BUF_INIT;
-        buf_addf(&description, "s3 %0255d   jobs", i);
-        identities[i] = web_session_open(credentials, description.data);
-    }
-    ck_assert_str_ne(account_name(identities[0]), account_name(identities[1]));
-    account_release(identities[0]);
-    account_release(identities[1]);
+    SCOPED_BUF description = BUF_INIT;
+    buf_addf(&description, "s3 %0255d   jobs", last_digit);
+    return web_session_open(credentials, description.data);
+}
+
+START_TEST(long_subjects_that_differ_only_at_the_end_get_different_names)
+{
+    struct account *first = open_long_subject(0);
+    struct account *second = open_long_subject(1);
+
+    ck_assert_str_ne(account_name(first), account_name(second));
+    account_release(first);
+    account_release(second);
 }
 END_TEST
 
@@ -290,29 +351,39 @@ START_TEST(a_request_in_progress_notices_a_revocation)
         const char *name, *token, *before, *after;
         bool stays_valid;
     } rows[] = {
-        {"another account", "1 9 ann\n", ANN, ANN CHILD, true},
-        {"a removal", "1 9 ann\n", ANN, CHILD, false},
-        {"a rotation", "1 9 ann\n", ANN, "ann other read,write /ann/", false},
-        {"fewer permissions", "1 9 ann\n", ANN, "ann secret read /ann/", false},
-        {"another prefix", "1 9 ann\n", ANN, "ann secret read,write /bob/", false},
-        {"an expiry", "1 9 ann\n", ANN, "ann secret read,write," IN_A_MINUTE " /ann/", false},
-        {"a disabled account", "1 9 ann\n", ANN,
-         "ann secret read,write /ann/ #+iam status=disabled", false},
-        {"no more public access", "1 9 ann\n", ANN "anonymous - read", ANN, false},
-        {"a disabled parent", "1 9 app\n", CHILD ANN,
-         CHILD "ann secret read,write /ann/ #+iam status=disabled", false},
-        {"the same policy", "1 9 app\n", USER("{}"), USER("{}"), true},
-        {"an edited policy", "1 9 app\n", USER("{}"), USER("{1}"), false},
-        {"a new sign-in secret", "2 9 s3 job   jobs\n", SIGN_IN("1"), SIGN_IN("2"), false},
+        {"another account", "1 9 ann\n", .before = ANN, .after = ANN CHILD, .stays_valid = true},
+        {"a removal", "1 9 ann\n", .before = ANN, .after = CHILD, .stays_valid = false},
+        {"a rotation", "1 9 ann\n", .before = ANN, .after = "ann other read,write /ann/",
+         .stays_valid = false},
+        {"fewer permissions", "1 9 ann\n", .before = ANN, .after = "ann secret read /ann/",
+         .stays_valid = false},
+        {"another prefix", "1 9 ann\n", .before = ANN, .after = "ann secret read,write /bob/",
+         .stays_valid = false},
+        {"an expiry", "1 9 ann\n", .before = ANN,
+         .after = "ann secret read,write," IN_A_MINUTE " /ann/", .stays_valid = false},
+        {"a disabled account", "1 9 ann\n", .before = ANN,
+         .after = "ann secret read,write /ann/ #+iam status=disabled", .stays_valid = false},
+        {"no more public access", "1 9 ann\n", .before = ANN "anonymous - read", .after = ANN,
+         .stays_valid = false},
+        {"a disabled parent", "1 9 app\n", .before = CHILD ANN,
+         .after = CHILD "ann secret read,write /ann/ #+iam status=disabled", .stays_valid = false},
+        {"the same policy", "1 9 app\n", .before = USER("{}"), .after = USER("{}"),
+         .stays_valid = true},
+        {"an edited policy", "1 9 app\n", .before = USER("{}"), .after = USER("{1}"),
+         .stays_valid = false},
+        {"a new sign-in secret", "2 9 s3 job   jobs\n", .before = SIGN_IN("1"),
+         .after = SIGN_IN("2"), .stays_valid = false},
     };
 
     FOR_EACH (row, rows) {
-        load(row->before, NULL);
-        struct account *session = open_token(KEY, row->token);
-        ck_assert_msg(session && credentials_still_have(credentials, session), "%s", row->name);
-        load(row->after, NULL);
-        ck_assert_msg(credentials_still_have(credentials, session) == row->stays_valid, "%s",
-                      row->name);
+        load(row->before);
+        struct account *session = open_token(ACCESS_KEY, row->token);
+        ck_row(session != NULL);
+        ck_row(credentials_still_have(credentials, session));
+
+        load(row->after);
+
+        ck_row(credentials_still_have(credentials, session) == row->stays_valid);
         account_release(session);
     }
 }
@@ -320,16 +391,18 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {malformed_tokens_are_refused,
-                                  the_secret_key_covers_the_parent_the_access_key_and_the_token,
-                                  a_session_has_less_than_its_parent,
-                                  what_ends_a_session,
-                                  changed_options_end_sessions,
-                                  an_identity_gets_what_the_options_grant_now,
-                                  long_subjects_stay_distinct,
-                                  a_request_in_progress_notices_a_revocation,
-                                  NULL};
-    Suite *suite = suite_create("session");
+    const TTest *const tests[] = {
+        malformed_tokens_are_refused,
+        the_secret_key_covers_the_parent_the_access_key_and_the_token,
+        a_session_keeps_the_prefixes_of_its_parent_and_its_policy_restricts_it,
+        even_a_session_of_root_can_only_read_and_write,
+        a_session_ends_with_its_expiry_or_its_parent,
+        changed_options_end_sessions,
+        an_identity_gets_what_the_options_grant_now,
+        long_subjects_that_differ_only_at_the_end_get_different_names,
+        a_request_in_progress_notices_a_revocation,
+        NULL};
+    Suite *suite = suite_create("common_session");
     tcase_add_checked_fixture(suite_case(suite, "session", tests), setup, teardown);
     return suite_run(suite);
 }
