@@ -4,112 +4,162 @@
 #include <time.h>
 
 #include "common/format/wake_hours.h"
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 
-START_TEST(ordinary_spellings_work)
+enum { HOUR = 60 }; /* The times in this file are in minutes. */
+
+/* The start counts from midnight. A length of 0 minutes means that the option is off. */
+START_TEST(ordinary_spellings_are_accepted)
 {
     static const struct {
         const char *text;
-        unsigned start, minutes; /* The start is in minutes after midnight. */
-    } cases[] = {{"2-6", 120, 240},
-                 {"02:00-06:00", 120, 240},
-                 {" 2 - 6\t", 120, 240},
-                 {"2\u20136", 120, 240},
-                 {"2 TO 6", 120, 240},
-                 {"2\u00a0\u2014\u00a06", 120, 240},
-                 {"2h-6h30", 120, 270},
-                 {"0215-0600", 135, 225},
-                 {"2..6", 120, 240},
-                 {"22-4", 1320, 360},
-                 {"23:59-0:00", 1439, 1},
-                 {"22-24", 1320, 120},
-                 {"24-6", 0, 360},
-                 {"0-24", 0, 1440},
-                 {" Off ", 0, 0},
-                 {"no", 0, 0},
-                 {"none", 0, 0},
-                 {"", 0, 0},
-                 {NULL, 0, 0}};
+        struct wake_hours expected;
+    } rows[] = {
+        {"2-6", {.start = 2 * HOUR, .minutes = 4 * HOUR}},
+        {"02:00-06:00", {.start = 2 * HOUR, .minutes = 4 * HOUR}},
+        {" 2 - 6\t", {.start = 2 * HOUR, .minutes = 4 * HOUR}},
+        {"2\u20136", {.start = 2 * HOUR, .minutes = 4 * HOUR}}, /* an en dash */
+        {"2 TO 6", {.start = 2 * HOUR, .minutes = 4 * HOUR}},
+        /* This text has an em dash between no-break spaces. */
+        {"2\u00a0\u2014\u00a06", {.start = 2 * HOUR, .minutes = 4 * HOUR}},
+        {"2h-6h30", {.start = 2 * HOUR, .minutes = 4 * HOUR + 30}},
+        {"0215-0600", {.start = 2 * HOUR + 15, .minutes = 3 * HOUR + 45}},
+        {"2..6", {.start = 2 * HOUR, .minutes = 4 * HOUR}},
+        {"22-4", {.start = 22 * HOUR, .minutes = 6 * HOUR}},
+        {"23:59-0:00", {.start = 23 * HOUR + 59, .minutes = 1}},
+        {"22-24", {.start = 22 * HOUR, .minutes = 2 * HOUR}},
+        {"24-6", {.start = 0, .minutes = 6 * HOUR}},
+        {"0-24", {.start = 0, .minutes = 24 * HOUR}},
+        {" Off ", {.start = 0, .minutes = 0}},
+        {"no", {.start = 0, .minutes = 0}},
+        {"none", {.start = 0, .minutes = 0}},
+        {"", {.start = 0, .minutes = 0}},
+        {NULL, {.start = 0, .minutes = 0}},
+    };
 
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        struct wake_hours hours = {1, 1};
-        const char *why = wake_hours_parse(cases[i].text, &hours);
-        ck_assert_msg(!why && hours.start == cases[i].start && hours.minutes == cases[i].minutes,
-                      "case %zu: %s", i, why ? why : "wrong hours");
+    FOR_EACH (row, rows) {
+        const char *label = row->text ? row->text : "NULL";
+        struct wake_hours hours = {.start = 1, .minutes = 1}; /* The parser must overwrite both. */
+
+        const char *why = wake_hours_parse(row->text, &hours);
+
+        ck_assert_msg(!why, "'%s': %s", label, why);
+        ck_assert_msg(hours.start == row->expected.start, "'%s': wrong start", label);
+        ck_assert_msg(hours.minutes == row->expected.minutes, "'%s': wrong length", label);
     }
 }
 END_TEST
 
 START_TEST(a_refusal_names_its_cause)
 {
-    static const char *const cases[][2] = {{"2", "'-' between"},
-                                           {"2 6", "'-' between"},
-                                           {"2-", "an end"},
-                                           {"-6", "a start"},
-                                           {"yes", "a start"},
-                                           {"offline", "a start"},
-                                           {"2am-6am", "24-hour"},
-                                           {"2-6 PM", "24-hour"},
-                                           {"2-25", "to 24:00"},
-                                           {"2-24:01", "to 24:00"},
-                                           {"2:60-6", "59 minutes"},
-                                           {"2:5-6", "HH:MM"},
-                                           {"2.50-6", "HH:MM"},
-                                           {"230-600", "HH:MM"},
-                                           {"2:00:00-6:00:00", "HH:MM"},
-                                           {"4294967298-6", "HH:MM"},
-                                           {"2-2", "0-24"},
-                                           {"0-0", "0-24"},
-                                           {"2-6,14-15", "second range"},
-                                           {"2-6 UTC", "time zone"}};
+    static const struct {
+        const char *text, *part_of_message;
+    } rows[] = {{"2", "'-' between"},
+                {"2 6", "'-' between"},
+                {"2-", "an end"},
+                {"-6", "a start"},
+                {"yes", "a start"},
+                {"offline", "a start"},
+                {"2am-6am", "24-hour"},
+                {"2-6 PM", "24-hour"},
+                {"2-25", "to 24:00"},
+                {"2-24:01", "to 24:00"},
+                {"2:60-6", "59 minutes"},
+                {"2:5-6", "HH:MM"},
+                {"2.50-6", "HH:MM"},
+                {"230-600", "HH:MM"},
+                {"2:00:00-6:00:00", "HH:MM"},
+                {"4294967298-6", "HH:MM"},
+                {"2-2", "0-24"},
+                {"0-0", "0-24"},
+                {"2-6,14-15", "second range"},
+                {"2-6 UTC", "time zone"}};
 
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    FOR_EACH (row, rows) {
         struct wake_hours hours;
-        const char *why = wake_hours_parse(cases[i][0], &hours);
-        ck_assert_msg(why && strstr(why, cases[i][1]), "'%s': %s", cases[i][0], why ? why : "");
+        const char *why = wake_hours_parse(row->text, &hours);
+
+        ck_assert_msg(why, "'%s' was accepted", row->text);
+        ck_assert_msg(strstr(why, row->part_of_message), "'%s': %s", row->text, why);
     }
+}
+END_TEST
+
+/* These are values of TZ. India is 5:30 ahead of UTC, and the Pacific zone is 8 hours behind it.
+ * Central Europe is 1 hour ahead in winter, and 2 hours in summer. */
+#define UTC            "UTC0"
+#define INDIA          "IST-5:30"
+#define PACIFIC        "PST8"
+#define CENTRAL_EUROPE "CET-1CEST,M3.5.0,M10.5.0/3"
+
+enum { JANUARY = 20454, JULY = JANUARY + 181 }; /* The first days of these months, since 1970. */
+
+/* Returns the Unix time in milliseconds. */
+static uint64_t utc_time(uint64_t day, uint64_t hour, uint64_t minute)
+{
+    return ((day * 24 + hour) * HOUR + minute) * 60000;
+}
+
+/* Returns whether --wake-hours=`text` lets a machine in `zone` wake its disks at that time. */
+static bool may_wake(const char *zone, const char *text, uint64_t unix_ms)
+{
+    ck_assert_int_eq(setenv("TZ", zone, 1), 0);
+    tzset();
+    struct wake_hours local;
+    ck_assert_ptr_null(wake_hours_parse(text, &local));
+    return wake_hours_allow(wake_hours_to_utc(local, unix_ms), unix_ms);
+}
+
+START_TEST(a_range_includes_its_start_but_not_its_end)
+{
+    ck_assert(!may_wake(UTC, "2-6", utc_time(JULY, 1, 59)));
+    ck_assert(may_wake(UTC, "2-6", utc_time(JULY, 2, 0)));
+    ck_assert(may_wake(UTC, "2-6", utc_time(JULY, 5, 59)));
+    ck_assert(!may_wake(UTC, "2-6", utc_time(JULY, 6, 0)));
+}
+END_TEST
+
+START_TEST(a_range_may_continue_after_midnight)
+{
+    ck_assert(may_wake(UTC, "22-4", utc_time(JULY, 23, 0)));
+    ck_assert(may_wake(UTC, "22-4", utc_time(JULY, 3, 59)));
+    ck_assert(!may_wake(UTC, "22-4", utc_time(JULY, 12, 0)));
+}
+END_TEST
+
+START_TEST(a_full_day_and_off_restrict_nothing)
+{
+    ck_assert(may_wake(UTC, "0-24", utc_time(JULY, 23, 59)));
+    ck_assert(may_wake(UTC, "off", utc_time(JULY, 12, 0)));
 }
 END_TEST
 
 START_TEST(the_hours_are_in_local_time)
 {
-    enum { JANUARY = 20454, JULY = JANUARY + 181 }; /* Days since 1970. */
-    static const struct {
-        const char *zone, *text;
-        unsigned day, hour, minute; /* In UTC. */
-        bool allowed;
-    } cases[] = {{"UTC0", "2-6", JULY, 1, 59, false},
-                 {"UTC0", "2-6", JULY, 2, 0, true},
-                 {"UTC0", "2-6", JULY, 5, 59, true},
-                 {"UTC0", "2-6", JULY, 6, 0, false},
-                 {"UTC0", "22-4", JULY, 23, 0, true},
-                 {"UTC0", "22-4", JULY, 3, 59, true},
-                 {"UTC0", "22-4", JULY, 12, 0, false},
-                 {"UTC0", "0-24", JULY, 23, 59, true},
-                 {"UTC0", "off", JULY, 12, 0, true},
-                 {"IST-5:30", "2-6", JULY, 20, 30, true},
-                 {"IST-5:30", "2-6", JULY, 0, 30, false},
-                 {"PST8", "22-4", JULY, 6, 0, true},
-                 {"CET-1CEST,M3.5.0,M10.5.0/3", "2-6", JANUARY, 0, 30, false},
-                 {"CET-1CEST,M3.5.0,M10.5.0/3", "2-6", JULY, 0, 30, true}};
+    ck_assert(may_wake(INDIA, "2-6", utc_time(JULY, 20, 30)));  /* 02:00 local time */
+    ck_assert(!may_wake(INDIA, "2-6", utc_time(JULY, 0, 30)));  /* 06:00 local time */
+    ck_assert(may_wake(PACIFIC, "22-4", utc_time(JULY, 6, 0))); /* 22:00 local time */
+}
+END_TEST
 
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        struct wake_hours hours;
-        uint64_t ms = ((cases[i].day * 24ULL + cases[i].hour) * 60 + cases[i].minute) * 60000;
-        ck_assert_int_eq(setenv("TZ", cases[i].zone, 1), 0);
-        tzset();
-        ck_assert_ptr_null(wake_hours_parse(cases[i].text, &hours));
-        ck_assert_msg(wake_hours_allow(wake_hours_to_utc(hours, ms), ms) == cases[i].allowed,
-                      "case %zu", i);
-    }
+START_TEST(the_hours_follow_daylight_saving_time)
+{
+    ck_assert(!may_wake(CENTRAL_EUROPE, "2-6", utc_time(JANUARY, 0, 30))); /* 01:30 local time */
+    ck_assert(may_wake(CENTRAL_EUROPE, "2-6", utc_time(JULY, 0, 30)));     /* 02:30 local time */
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {ordinary_spellings_work, a_refusal_names_its_cause,
-                                  the_hours_are_in_local_time, NULL};
+    const TTest *const tests[] = {ordinary_spellings_are_accepted,
+                                  a_refusal_names_its_cause,
+                                  a_range_includes_its_start_but_not_its_end,
+                                  a_range_may_continue_after_midnight,
+                                  a_full_day_and_off_restrict_nothing,
+                                  the_hours_are_in_local_time,
+                                  the_hours_follow_daylight_saving_time,
+                                  NULL};
     Suite *suite = suite_create("common_wake_hours");
-    (void)suite_case(suite, "wake_hours", tests);
+    suite_case(suite, "wake_hours", tests);
     return suite_run(suite);
 }

@@ -36,7 +36,8 @@ static void assert_parses_as(const char *text, const struct watch_id *expected)
     ck_assert_uint_eq(parsed.last, expected->last);
     ck_assert_uint_eq(parsed.count, expected->count);
     for (size_t i = 0; i < expected->count; i++) {
-        const struct watch_position *got = &parsed.positions[i], *wanted = &expected->positions[i];
+        const struct watch_position *got = &parsed.positions[i];
+        const struct watch_position *wanted = &expected->positions[i];
         if (got->shard != wanted->shard || got->seen != wanted->seen)
             ck_abort_msg("position %zu differs", i);
     }
@@ -54,7 +55,7 @@ START_TEST(valid_ids_are_read)
 }
 END_TEST
 
-START_TEST(what_was_written_is_read)
+START_TEST(a_random_id_survives_a_round_trip)
 {
     unsigned seed = SEED;
     for (size_t round = 0; round < ROUNDS; round++) {
@@ -138,13 +139,13 @@ int main(void)
 {
     const TTest *const tests[] = {
         valid_ids_are_read,
-        what_was_written_is_read,
+        a_random_id_survives_a_round_trip,
         the_text_fits_into_its_buffer,
         another_position_is_accepted_unless_the_id_is_full_or_ends_in_left,
         a_space_anywhere_is_refused,
         malformed_ids_are_refused,
         NULL};
-    Suite *suite = suite_create("watch_id");
+    Suite *suite = suite_create("common_watch_id");
     suite_case(suite, "watch_id", tests);
     return suite_run(suite);
 }

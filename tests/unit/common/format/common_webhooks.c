@@ -11,14 +11,18 @@
 #include "common/format/notification_entry.h"
 #include "common/format/objects/key.h"
 #include "common/format/webhook_targets.h"
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 
-static struct webhook_targets targets;
+static const char plain_file[] = "thumbs https://app.example/A?b s3#cr3t";
 
-static void expect_thumbs(const char *text, size_t len)
+/* Checks that the file has one target, which is the same as in `plain_file`. */
+static void assert_means_the_same_as_plain_file(const char *text, size_t len)
 {
-    struct buf why = BUF_INIT;
-    ck_assert_msg(webhook_targets_parse(&targets, text, len, &why), "%s", buf_text(&why));
+    static struct webhook_targets targets;
+    SCOPED_BUF why = BUF_INIT;
+    bool accepted = webhook_targets_parse(&targets, text, len, &why);
+
+    ck_assert_msg(accepted, "%s", buf_text(&why));
     ck_assert_uint_eq(targets.count, 1);
     ck_assert_str_eq(targets.list[0].name, "thumbs");
     ck_assert_str_eq(targets.list[0].url, "https://app.example/A?b");
@@ -28,54 +32,66 @@ static void expect_thumbs(const char *text, size_t len)
 START_TEST(ordinary_spellings_give_the_same_target)
 {
     static const char *const texts[] = {
-        "thumbs https://app.example/A?b s3#cr3t",
+        plain_file,
+        /* A byte order mark, CRLF, comments, tabs and capital letters. */
         "\xef\xbb\xbf# comment\r\n\r\n  Thumbs\tHTTPS://app.example/A?b \t s3#cr3t # old\r\n",
+        /* CR alone, a no-break space, quotes, and a fragment in the URL. */
         "# comment\rthumbs\xc2\xa0\"https://app.example/A?b#part\" 's3#cr3t'\r",
     };
 
-    struct buf utf16 = BUF_INIT;
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
-        expect_thumbs(texts[i], strlen(texts[i]));
-
-    /* The file may also be in UTF-16. */
-    buf_adds(&utf16, "\xff\xfe");
-    for (const char *at = texts[0]; *at; at++)
-        buf_add(&utf16, (char[]){*at, 0}, 2);
-    expect_thumbs(utf16.data, utf16.len);
-    buf_free(&utf16);
+    FOR_EACH (text, texts)
+        assert_means_the_same_as_plain_file(*text, strlen(*text));
 }
 END_TEST
 
-static void expect_refusal(const char *text, const char *expected)
+START_TEST(a_file_in_utf16_is_accepted)
 {
-    struct buf why = BUF_INIT;
+    SCOPED_BUF utf16 = BUF_INIT;
+    buf_adds(&utf16, "\xff\xfe"); /* The byte order mark for little-endian. */
+    for (const char *at = plain_file; *at; at++) {
+        const char code_unit[] = {*at, 0};
+        buf_add(&utf16, code_unit, sizeof code_unit);
+    }
+
+    assert_means_the_same_as_plain_file(utf16.data, utf16.len);
+}
+END_TEST
+
+/* The tests write "hush" wherever a file may have a secret, so no message may quote that word. */
+static void assert_refused(const char *text, const char *part_of_message)
+{
+    static struct webhook_targets targets;
+    SCOPED_BUF why = BUF_INIT;
     ck_assert(!webhook_targets_parse(&targets, text, strlen(text), &why));
-    ck_assert_msg(strstr(why.data, expected) && !strstr(why.data, "hush"), "%s", why.data);
-    buf_free(&why);
+    ck_assert_msg(strstr(why.data, part_of_message), "%s", why.data);
+    ck_assert_msg(!strstr(why.data, "hush"), "a secret is quoted: %s", why.data);
 }
 
-START_TEST(a_refusal_names_the_line_and_quotes_nothing)
+START_TEST(a_refusal_names_its_cause_and_quotes_no_secret)
 {
-    struct buf many = BUF_INIT;
-
-    /* Each secret part is "hush", which no message may quote. */
-    expect_refusal("\r\nhush", "line 2: the URL is missing");
-    expect_refusal("https://hush.example/ hush", "line 1: a name must have");
-    expect_refusal("a,https://hush.example/,hush", "separated by spaces");
-    expect_refusal("a hush.example/hush", "must begin with http://");
-    expect_refusal("a http://hush:hush@hush.example/", "user name or password");
-    expect_refusal("a http://hush.example:hush/", "port");
-    expect_refusal("a http://hush.example/\xc3\xa9", "percent-encode");
-    expect_refusal("a http://h/ hush\xc3\xa9", "printable ASCII");
-    expect_refusal("a http://h/\nA http://hush/", "line 2: another target has the same name");
-
-    for (int i = 0; i <= WEBHOOK_TARGETS_MAX; i++)
-        buf_addf(&many, "t%d http://h/\n", i);
-    expect_refusal(many.data, "line 17: a store can have at most 16");
-    buf_free(&many);
+    assert_refused("\r\nhush", "line 2: the URL is missing");
+    assert_refused("https://hush.example/ hush", "line 1: a name must have");
+    assert_refused("a,https://hush.example/,hush", "separated by spaces");
+    assert_refused("a hush.example/hush", "must begin with http://");
+    assert_refused("a http://hush:hush@hush.example/", "user name or password");
+    assert_refused("a http://hush.example:hush/", "port");
+    assert_refused("a http://hush.example/\xc3\xa9", "percent-encode");
+    assert_refused("a http://h/ hush\xc3\xa9", "printable ASCII");
+    assert_refused("a http://h/\nA http://hush/", "line 2: another target has the same name");
 }
 END_TEST
 
+START_TEST(one_target_too_many_is_refused)
+{
+    SCOPED_BUF file = BUF_INIT;
+    for (int i = 0; i < WEBHOOK_TARGETS_MAX + 1; i++)
+        buf_addf(&file, "t%d http://h/\n", i);
+
+    assert_refused(file.data, "line 17: a store can have at most 16");
+}
+END_TEST
+
+/* Appends 1 to 8 pieces, most of which need escaping in a URL or in JSON. */
 static void add_random_text(struct buf *out, unsigned *seed)
 {
     static const char *const pieces[] = {"a",  " ", "+",  "%",  "%41", "/",       "\"",
@@ -84,14 +100,14 @@ static void add_random_text(struct buf *out, unsigned *seed)
         buf_adds(out, pieces[(size_t)rand_r(seed) % (sizeof pieces / sizeof *pieces)]);
 }
 
-START_TEST(any_name_reaches_the_json_as_text)
+START_TEST(any_key_and_rule_name_reach_the_webhook_unchanged)
 {
-    for (unsigned seed = 1, round = 0; round < 2000; round++) {
-        struct buf key = BUF_INIT, rule = BUF_INIT, stored = BUF_INIT, body = BUF_INIT;
-        struct buf query = BUF_INIT;
-        char name[64];
+    unsigned seed = 1;
+    for (unsigned round = 0; round < 2000; round++) {
+        SCOPED_BUF key = BUF_INIT;
         buf_adds(&key, "/photos/");
         add_random_text(&key, &seed);
+        SCOPED_BUF rule = BUF_INIT;
         add_random_text(&rule, &seed);
         struct notification_entry entry = {.event = "s3:ObjectCreated:Put",
                                            .time_ms = 1000,
@@ -104,43 +120,45 @@ START_TEST(any_name_reaches_the_json_as_text)
                                                "Larder-Tags: hidden\nx-amz-meta-a-b: \"c\"\n",
                                            .least_sequencer = round};
 
+        /* The notification is stored, read back, and turned into the body for the webhook. */
+        SCOPED_BUF stored = BUF_INIT;
         notification_entry_encode(&stored, &entry);
         ck_assert(notification_entry_decode(&entry, stored.data));
         ck_assert_uint_eq(entry.least_sequencer, round);
-
-        /* The tags stay private, and the other texts arrive unchanged. */
+        SCOPED_BUF body = BUF_INIT;
         notification_entry_json(&body, &entry, round);
+
+        /* The tags stay private. */
         ck_assert_ptr_null(strstr(body.data, "hidden"));
-        struct json *json = json_parse(body.data, body.len, NULL);
-        const struct json *s3 = json_member(json_item(json_member(json, "Records"), 0), "s3");
+
+        /* The other texts arrive unchanged. */
+        SCOPED_JSON *json = json_parse(body.data, body.len, NULL);
+        const struct json *record = json_item(json_member(json, "Records"), 0);
+        const struct json *s3 = json_member(record, "s3");
         const struct json *object = json_member(s3, "object");
-        ck_assert_str_eq(string_member(json, "Key"), key.data + 1);
+        const struct json *metadata = json_member(object, "userMetadata");
+        ck_assert_str_eq(string_member(json, "Key"), key.data + strlen("/"));
         ck_assert_str_eq(string_member(s3, "configurationId"), rule.data);
         ck_assert_int_eq(json_int(json_member(object, "size"), -1), round);
-        ck_assert_str_eq(string_member(json_member(object, "userMetadata"), "X-Amz-Meta-A-B"),
-                         "\"c\"");
+        ck_assert_str_eq(string_member(metadata, "X-Amz-Meta-A-B"), "\"c\"");
 
-        /* The object's key is encoded as in a query. */
+        /* The object's key is encoded as in a query, so the parser for queries decodes it. */
+        SCOPED_BUF query = BUF_INIT;
         buf_addf(&query, "k=%s", string_member(object, "key"));
-        ck_assert_int_gt(key_query(query.data, query.len, "k", name, sizeof name), 0);
-        ck_assert_str_eq(name, key.data + strlen("/photos/"));
-
-        json_free(json);
-        buf_free(&key);
-        buf_free(&rule);
-        buf_free(&stored);
-        buf_free(&body);
-        buf_free(&query);
+        char decoded[64];
+        ck_assert_int_gt(key_query(query.data, query.len, "k", decoded, sizeof decoded), 0);
+        ck_assert_str_eq(decoded, key.data + strlen("/photos/"));
     }
 }
 END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("webhooks");
-    suite_case(suite, "formats",
-               (const TTest *const[]){ordinary_spellings_give_the_same_target,
-                                      a_refusal_names_the_line_and_quotes_nothing,
-                                      any_name_reaches_the_json_as_text, NULL});
+    const TTest *const tests[] = {
+        ordinary_spellings_give_the_same_target,           a_file_in_utf16_is_accepted,
+        a_refusal_names_its_cause_and_quotes_no_secret,    one_target_too_many_is_refused,
+        any_key_and_rule_name_reach_the_webhook_unchanged, NULL};
+    Suite *suite = suite_create("common_webhooks");
+    suite_case(suite, "formats", tests);
     return suite_run(suite);
 }

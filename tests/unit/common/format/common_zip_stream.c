@@ -6,68 +6,124 @@
 #include "common/format/zip_stream.h"
 #include "tests/unit/suite.h"
 
+/* Every entry consists of the first bytes of this array. */
 static const Bytef content[2 * ZIP_START_MAX] = "the start";
 
-/* The reader passes the name of each entry, and up to ZIP_START_MAX bytes of its content. */
-static bool record(void *log, const char *name, const char *start, size_t len)
+/* The reader calls this with the name of each entry, and up to ZIP_START_MAX bytes of its content.
+ * Wrong content makes the reader fail. */
+static bool log_entry(void *log, const char *name, const char *start, size_t len)
 {
     buf_addf(log, "%s %zu\n", name, len);
-    return !memcmp(start, content, len);
+    return memcmp(start, content, len) == 0;
 }
 
-/* Appends an entry to `archive`, and the line that record() should write for it to `log`. The local
- * header says that the data is deflated and followed by a descriptor. Its bytes 26 and 27 are the
- * length of the name. */
-static void add_entry(struct buf *archive, struct buf *log, size_t name_len, size_t len)
+struct archive {
+    struct buf bytes;
+    struct buf expected_log; /* The lines that log_entry() should write. */
+};
+
+static void add_entry(struct archive *archive, size_t name_len, size_t content_len)
 {
-    char header[30] = "PK\3\4\0\0\10\0\10", name[ZIP_NAME_MAX + 2] = "", descriptor[16] = "PK\7\10";
+    enum { NAME_LENGTH_OFFSET = 26, ZLIB_HEADER = 2, ZLIB_CHECKSUM = 4 };
+
+    /* The local header says that the data is deflated, and is followed by a descriptor. */
+    char header[30] = "PK\3\4\0\0\10\0\10";
+    header[NAME_LENGTH_OFFSET] = (char)name_len;
+    header[NAME_LENGTH_OFFSET + 1] = (char)(name_len >> 8);
+    buf_add(&archive->bytes, header, sizeof header);
+
+    char name[ZIP_NAME_MAX + 2] = "";
+    memset(name, 'n', name_len);
+    buf_adds(&archive->bytes, name);
+
     Bytef packed[4096];
     uLongf packed_len = sizeof packed;
-    header[26] = (char)name_len;
-    header[27] = (char)(name_len >> 8);
-    memset(name, 'n', name_len);
-    ck_assert(compress(packed, &packed_len, content, len) == Z_OK);
-    buf_add(archive, header, sizeof header);
-    buf_adds(archive, name);
-    buf_add(archive, packed + 2, packed_len - 6); /* Without zlib's header and checksum. */
-    buf_add(archive, descriptor, sizeof descriptor);
-    buf_addf(log, "%s %zu\n", name, len < ZIP_START_MAX ? len : ZIP_START_MAX);
+    ck_assert_int_eq(compress(packed, &packed_len, content, content_len), Z_OK);
+    buf_add(&archive->bytes, packed + ZLIB_HEADER, packed_len - ZLIB_HEADER - ZLIB_CHECKSUM);
+
+    const char descriptor[16] = "PK\7\10";
+    buf_add(&archive->bytes, descriptor, sizeof descriptor);
+
+    size_t reported_len = content_len < ZIP_START_MAX ? content_len : ZIP_START_MAX;
+    buf_addf(&archive->expected_log, "%s %zu\n", name, reported_len);
+}
+
+/* Returns an archive with two entries. The first has a random size, and the second has a name of
+ * `name_len` bytes and up to two bytes of content. */
+static struct archive random_archive(size_t name_len, unsigned *seed)
+{
+    struct archive archive = {.bytes = BUF_INIT, .expected_log = BUF_INIT};
+    add_entry(&archive, 1, (size_t)rand_r(seed) % sizeof content);
+    add_entry(&archive, name_len, (size_t)rand_r(seed) % 3);
+    const char central_directory[30] = "PK\1\2"; /* This ends the entries. */
+    buf_add(&archive.bytes, central_directory, sizeof central_directory);
+    return archive;
+}
+
+static void archive_free(struct archive *archive)
+{
+    buf_free(&archive->bytes);
+    buf_free(&archive->expected_log);
+}
+
+/* Feeds the bytes in random pieces of up to `piece_max`. Returns false if the reader refuses. */
+static bool feed(struct zip_stream *zip, const struct buf *bytes, size_t piece_max, unsigned *seed)
+{
+    size_t offset = 0;
+    while (offset < bytes->len) {
+        ck_assert(!zip_stream_is_complete(zip));
+        size_t len = 1 + (size_t)rand_r(seed) % piece_max;
+        if (len > bytes->len - offset)
+            len = bytes->len - offset;
+        if (!zip_stream_add(zip, bytes->data + offset, len))
+            return false;
+        offset += len;
+    }
+    return true;
 }
 
 START_TEST(any_pieces_give_the_same_entries)
 {
     unsigned seed = 1;
-    for (int round = 0; round < 50; round++) {
-        struct buf archive = BUF_INIT, expected = BUF_INIT, log = BUF_INIT;
-        const char directory[30] = "PK\1\2"; /* The central directory ends the entries. */
-        bool is_too_long = round % 10 == 0, ok = true;
+    for (size_t piece_max = 1; piece_max <= 50; piece_max++) {
+        struct archive archive = random_archive(ZIP_NAME_MAX, &seed);
+        SCOPED_BUF log = BUF_INIT;
+        struct zip_stream *zip = zip_stream_new(log_entry, &log);
 
-        add_entry(&archive, &expected, 1, (size_t)rand_r(&seed) % sizeof content);
-        add_entry(&archive, &expected, (size_t)ZIP_NAME_MAX + is_too_long, (size_t)round % 3);
-        buf_add(&archive, directory, sizeof directory);
+        bool accepted = feed(zip, &archive.bytes, piece_max, &seed);
 
-        struct zip_stream *zip = zip_stream_new(record, &log);
-        for (size_t at = 0, len; ok && at < archive.len; at += len) {
-            len = 1 + (size_t)(rand_r(&seed) % (round + 1)) % (archive.len - at);
-            ok = !zip_stream_is_complete(zip) && zip_stream_add(zip, archive.data + at, len);
-        }
-
-        /* Only an archive with an overlong name is refused. */
-        ck_assert(ok == !is_too_long && zip_stream_is_complete(zip) == ok);
-        ck_assert(!ok || !strcmp(buf_text(&log), buf_text(&expected)));
-
+        ck_assert(accepted);
+        ck_assert(zip_stream_is_complete(zip));
+        ck_assert(strcmp(buf_text(&log), buf_text(&archive.expected_log)) == 0);
         zip_stream_free(zip);
-        buf_free(&archive);
-        buf_free(&expected);
-        buf_free(&log);
+        archive_free(&archive);
+    }
+}
+END_TEST
+
+START_TEST(a_name_that_is_too_long_is_refused)
+{
+    unsigned seed = 1;
+    for (size_t piece_max = 1; piece_max <= 50; piece_max += 10) {
+        struct archive archive = random_archive(ZIP_NAME_MAX + 1, &seed);
+        SCOPED_BUF log = BUF_INIT;
+        struct zip_stream *zip = zip_stream_new(log_entry, &log);
+
+        bool accepted = feed(zip, &archive.bytes, piece_max, &seed);
+
+        ck_assert(!accepted);
+        ck_assert(!zip_stream_is_complete(zip));
+        zip_stream_free(zip);
+        archive_free(&archive);
     }
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {any_pieces_give_the_same_entries, NULL};
-    Suite *suite = suite_create("common/zip_stream");
-    (void)suite_case(suite, "reader", tests);
+    const TTest *const tests[] = {any_pieces_give_the_same_entries,
+                                  a_name_that_is_too_long_is_refused, NULL};
+    Suite *suite = suite_create("common_zip_stream");
+    suite_case(suite, "reader", tests);
     return suite_run(suite);
 }
