@@ -1,121 +1,171 @@
-/* Conditional requests, the dates in them, and ranges. */
+/*
+ * Tests the HTTP status that conditional headers and the Range header lead to.
+ *
+ * The object always has the ETag `etag`, and was last modified at `modified`.
+ */
 #include "common/http/conditions.h"
 
 #include <string.h>
 
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 
-static const char tag[] = "\"abc\"";
+static const char etag[] = "\"abc\"";
 static const time_t modified = 1445412480; /* Wed, 21 Oct 2015 07:28:00 GMT */
 static const char at_that_time[] = "Wed, 21 Oct 2015 07:28:00 GMT";
 static const char before[] = "Wed, 21 Oct 2015 07:27:59 GMT";
 static const char after[] = "Wed, 21 Oct 2015 07:28:01 GMT";
 
-static uint64_t offset, length;
+enum { OBJECT_SIZE = 100 };
 
-/* Returns the HTTP status for an object of 100 bytes that has `tag` and `modified`. */
-static int check(struct conditions conditions)
+/* Returns the HTTP status for a request with these headers. */
+static int status_for(struct conditions conditions)
 {
-    return conditions_status(&conditions, tag, modified, 100, &offset, &length);
+    uint64_t offset, length;
+    return conditions_status(&conditions, etag, modified, OBJECT_SIZE, &offset, &length);
 }
 
-/* Returns the HTTP status for a Range header, and sets `offset` and `length`. */
-static int range_of(const char *header, uint64_t size)
+struct response {
+    int status;
+    uint64_t offset, length;
+};
+
+static struct response request_range(const char *header, uint64_t object_size)
 {
     const struct conditions conditions = {.range = header};
-    return conditions_status(&conditions, tag, modified, size, &offset, &length);
+    struct response response = {0};
+    response.status = conditions_status(&conditions, etag, modified, object_size, &response.offset,
+                                        &response.length);
+    return response;
 }
 
-START_TEST(dates_are_written_and_parsed)
+START_TEST(a_date_is_written_in_the_standard_format)
 {
-    static const char *const same[] = {at_that_time, "Wednesday, 21-Oct-15 07:28:00 GMT",
-                                       "Wed Oct 21 07:28:00 2015"};
-    static const char *const bad[] = {"", "yesterday", "Wed, 21 Oct 2015 07:28:00",
-                                      "Wed, 21 Oct 2015 07:28:00 GMT x", "1445412480"};
     char text[DATE_SIZE];
-    time_t when;
-
     date_format(modified, text);
     ck_assert_str_eq(text, at_that_time);
+}
+END_TEST
 
-    /* All three of HTTP's date formats are accepted. */
-    for (size_t i = 0; i < sizeof same / sizeof same[0]; i++) {
-        ck_assert(date_parse(same[i], &when));
+START_TEST(all_three_date_formats_of_http_are_parsed)
+{
+    static const char *const texts[] = {at_that_time, "Wednesday, 21-Oct-15 07:28:00 GMT",
+                                        "Wed Oct 21 07:28:00 2015"};
+
+    FOR_EACH (text, texts) {
+        time_t when;
+        ck_assert(date_parse(*text, &when));
         ck_assert_int_eq(when, modified);
     }
+}
+END_TEST
 
-    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
-        ck_assert_msg(!date_parse(bad[i], &when), "%s", bad[i]);
+START_TEST(a_malformed_date_is_refused)
+{
+    static const char *const texts[] = {"", "yesterday", "Wed, 21 Oct 2015 07:28:00",
+                                        "Wed, 21 Oct 2015 07:28:00 GMT x", "1445412480"};
 
-    date_format((time_t)INT64_MAX, text); /* This year is out of range. */
+    FOR_EACH (text, texts) {
+        time_t when;
+        ck_assert_msg(!date_parse(*text, &when), "%s", *text);
+    }
+}
+END_TEST
+
+START_TEST(a_time_that_is_out_of_range_is_still_written_as_a_valid_date)
+{
+    char text[DATE_SIZE];
+    date_format((time_t)INT64_MAX, text);
+
+    time_t when;
     ck_assert(date_parse(text, &when));
 }
 END_TEST
 
 START_TEST(no_condition_gives_200)
 {
-    ck_assert_int_eq(check((struct conditions){0}), 200);
+    ck_assert_int_eq(status_for((struct conditions){0}), 200);
 }
 END_TEST
 
-START_TEST(if_none_match_compares_weakly)
+/* The comparison is weak, which means that it ignores the prefix W/. */
+START_TEST(if_none_match_gives_304_if_it_lists_the_etag)
 {
-    static const char *const same[] = {
+    static const char *const headers[] = {
         "\"abc\"",        "W/\"abc\"", "*", " * ", "\"x\", \"abc\"", "\"x\",W/\"abc\" , \"y\"",
         "\"a,b\",\"abc\""};
-    static const char *const other[] = {"\"abcd\"", "\"ab\"", "abc",   "",
-                                        ",",        "\"abc",  "W/abc", "\"x\" , "};
-    for (size_t i = 0; i < sizeof same / sizeof same[0]; i++)
-        ck_assert_msg(check((struct conditions){.if_none_match = same[i]}) == 304, "%s", same[i]);
-    for (size_t i = 0; i < sizeof other / sizeof other[0]; i++)
-        ck_assert_msg(check((struct conditions){.if_none_match = other[i]}) == 200, "%s", other[i]);
+
+    FOR_EACH (header, headers) {
+        int status = status_for((struct conditions){.if_none_match = *header});
+        ck_assert_msg(status == 304, "%s", *header);
+    }
+}
+END_TEST
+
+START_TEST(if_none_match_gives_200_for_other_and_malformed_etags)
+{
+    static const char *const headers[] = {"\"abcd\"", "\"ab\"", "abc",   "",
+                                          ",",        "\"abc",  "W/abc", "\"x\" , "};
+
+    FOR_EACH (header, headers) {
+        int status = status_for((struct conditions){.if_none_match = *header});
+        ck_assert_msg(status == 200, "%s", *header);
+    }
 }
 END_TEST
 
 START_TEST(if_match_compares_strongly)
 {
-    ck_assert_int_eq(check((struct conditions){.if_match = tag}), 200);
-    ck_assert_int_eq(check((struct conditions){.if_match = "*"}), 200);
-    ck_assert_int_eq(check((struct conditions){.if_match = "\"x\""}), 412);
+    ck_assert_int_eq(status_for((struct conditions){.if_match = etag}), 200);
+    ck_assert_int_eq(status_for((struct conditions){.if_match = "*"}), 200);
+    ck_assert_int_eq(status_for((struct conditions){.if_match = "\"x\""}), 412);
     /* A weak tag never matches strongly. */
-    ck_assert_int_eq(check((struct conditions){.if_match = "W/\"abc\""}), 412);
+    ck_assert_int_eq(status_for((struct conditions){.if_match = "W/\"abc\""}), 412);
 }
 END_TEST
 
 START_TEST(times_are_compared_and_invalid_ones_ignored)
 {
-    ck_assert_int_eq(check((struct conditions){.if_modified_since = at_that_time}), 304);
-    ck_assert_int_eq(check((struct conditions){.if_modified_since = after}), 304);
-    ck_assert_int_eq(check((struct conditions){.if_modified_since = before}), 200);
-    ck_assert_int_eq(check((struct conditions){.if_modified_since = "x"}), 200);
-    ck_assert_int_eq(check((struct conditions){.if_unmodified_since = before}), 412);
-    ck_assert_int_eq(check((struct conditions){.if_unmodified_since = at_that_time}), 200);
-    ck_assert_int_eq(check((struct conditions){.if_unmodified_since = "x"}), 200);
+    ck_assert_int_eq(status_for((struct conditions){.if_modified_since = at_that_time}), 304);
+    ck_assert_int_eq(status_for((struct conditions){.if_modified_since = after}), 304);
+    ck_assert_int_eq(status_for((struct conditions){.if_modified_since = before}), 200);
+    ck_assert_int_eq(status_for((struct conditions){.if_modified_since = "x"}), 200);
+    ck_assert_int_eq(status_for((struct conditions){.if_unmodified_since = before}), 412);
+    ck_assert_int_eq(status_for((struct conditions){.if_unmodified_since = at_that_time}), 200);
+    ck_assert_int_eq(status_for((struct conditions){.if_unmodified_since = "x"}), 200);
 }
 END_TEST
 
-/* Conditions on ETags take precedence over conditions on times (RFC 9110, 13.2.2). */
-START_TEST(conditions_apply_in_order)
+/* RFC 9110, 13.2.2, gives the order of the conditions for this test and the next. */
+START_TEST(a_condition_on_the_etag_replaces_the_same_condition_on_the_time)
 {
-    ck_assert_int_eq(check((struct conditions){.if_match = tag, .if_unmodified_since = before}),
-                     200);
-    ck_assert_int_eq(
-        check((struct conditions){.if_none_match = "\"x\"", .if_modified_since = after}), 200);
-    ck_assert_int_eq(check((struct conditions){.if_match = "\"x\"", .if_none_match = tag}), 412);
-    ck_assert_int_eq(check((struct conditions){.if_unmodified_since = after, .if_none_match = tag}),
-                     304);
+    const struct conditions only_the_time_fails = {.if_match = etag, .if_unmodified_since = before};
+    ck_assert_int_eq(status_for(only_the_time_fails), 200);
+
+    const struct conditions only_the_etag_has_changed = {.if_none_match = "\"x\"",
+                                                         .if_modified_since = after};
+    ck_assert_int_eq(status_for(only_the_etag_has_changed), 200);
+}
+END_TEST
+
+START_TEST(if_none_match_applies_only_after_the_preconditions_have_passed)
+{
+    const struct conditions failing = {.if_match = "\"x\"", .if_none_match = etag};
+    ck_assert_int_eq(status_for(failing), 412);
+
+    const struct conditions passing = {.if_unmodified_since = after, .if_none_match = etag};
+    ck_assert_int_eq(status_for(passing), 304);
 }
 END_TEST
 
 static bool range_applies(const char *if_range)
 {
-    return check((struct conditions){.if_range = if_range, .range = "bytes=0-9"}) == 206;
+    return status_for((struct conditions){.if_range = if_range, .range = "bytes=0-9"}) == 206;
 }
 
 START_TEST(if_range_needs_the_exact_tag_or_time)
 {
     ck_assert(range_applies(NULL));
-    ck_assert(range_applies(tag));
+    ck_assert(range_applies(etag));
     ck_assert(range_applies(at_that_time));
     ck_assert(!range_applies("\"x\""));
     ck_assert(!range_applies("W/\"abc\""));
@@ -132,27 +182,29 @@ START_TEST(one_range_gives_206)
     static const struct {
         const char *header;
         uint64_t offset, length;
-    } cases[] = {
-        {"bytes=0-9", 0, 10},
-        {"bytes=0-0", 0, 1},
-        {"bytes=99-99", 99, 1},
-        {"bytes=50-", 50, 50},
-        {"bytes=-1", 99, 1},
-        {"bytes=-100", 0, 100},
-        {"bytes=-99999", 0, 100},
-        {"bytes=90-200", 90, 10},
-        {"bytes=90-18446744073709551615", 90, 10},
-        {"bytes=90-99999999999999999999999999", 90, 10},
-        {"bytes=-99999999999999999999999999", 0, 100},
-        {"Bytes= 1-2", 1, 2},
-        {"bytes=1-2,", 1, 2},
-        {"bytes=,1-2 , ", 1, 2},
+    } rows[] = {
+        {"bytes=0-9", .offset = 0, .length = 10},
+        {"bytes=0-0", .offset = 0, .length = 1},
+        {"bytes=99-99", .offset = 99, .length = 1},
+        {"bytes=50-", .offset = 50, .length = 50},
+        {"bytes=-1", .offset = 99, .length = 1},
+        {"bytes=-100", .offset = 0, .length = 100},
+        {"bytes=-99999", .offset = 0, .length = 100},
+        {"bytes=90-200", .offset = 90, .length = 10},
+        {"bytes=90-18446744073709551615", .offset = 90, .length = 10},
+        {"bytes=90-99999999999999999999999999", .offset = 90, .length = 10},
+        {"bytes=-99999999999999999999999999", .offset = 0, .length = 100},
+        {"Bytes= 1-2", .offset = 1, .length = 2},
+        {"bytes=1-2,", .offset = 1, .length = 2},
+        {"bytes=,1-2 , ", .offset = 1, .length = 2},
     };
 
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        ck_assert_msg(range_of(cases[i].header, 100) == 206, "%s", cases[i].header);
-        ck_assert_uint_eq(offset, cases[i].offset);
-        ck_assert_uint_eq(length, cases[i].length);
+    FOR_EACH (row, rows) {
+        struct response response = request_range(row->header, OBJECT_SIZE);
+
+        ck_assert_msg(response.status == 206, "%s", row->header);
+        ck_assert_uint_eq(response.offset, row->offset);
+        ck_assert_uint_eq(response.length, row->length);
     }
 }
 END_TEST
@@ -160,53 +212,71 @@ END_TEST
 /* A malformed Range header is ignored, and so is one with several ranges. */
 START_TEST(an_ignored_range_gives_200)
 {
-    static const char *const cases[] = {
+    static const char *const headers[] = {
         NULL,         "",           "bytes",       "bytes=",        "bytes=,",        "lines=1-2",
         "bytes=a-b",  "bytes=1",    "bytes=-",     "bytes=2-1",     "bytes=1-2-3",    "bytes=--1",
         "bytes=+1-2", "bytes=1 -2", "bytes=1-2;x", "bytes=0-1,2-3", "bytes=0-1,200-", "bytes 0-1",
         "bytes=0x1-2"};
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        ck_assert_msg(range_of(cases[i], 100) == 200, "%s", cases[i]);
-    }
+
+    FOR_EACH (header, headers)
+        ck_assert_msg(request_range(*header, OBJECT_SIZE).status == 200, "%s", *header);
 }
 END_TEST
 
 START_TEST(an_unsatisfiable_range_gives_416)
 {
-    static const char *const cases[] = {"bytes=100-", "bytes=100-200", "bytes=-0",
-                                        "bytes=200-,300-", "bytes=99999999999999999999-"};
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
-        ck_assert_msg(range_of(cases[i], 100) == 416, "%s", cases[i]);
-    ck_assert_int_eq(range_of("bytes=0-", 0), 416);
-    ck_assert_int_eq(range_of("bytes=-0", 0), 416);
-    ck_assert_int_eq(range_of("bytes=-5", 0), 200);
+    static const char *const headers[] = {"bytes=100-", "bytes=100-200", "bytes=-0",
+                                          "bytes=200-,300-", "bytes=99999999999999999999-"};
+
+    FOR_EACH (header, headers)
+        ck_assert_msg(request_range(*header, OBJECT_SIZE).status == 416, "%s", *header);
+}
+END_TEST
+
+START_TEST(an_empty_object_satisfies_only_a_request_for_its_last_bytes)
+{
+    const uint64_t object_size = 0;
+    ck_assert_int_eq(request_range("bytes=0-", object_size).status, 416);
+    ck_assert_int_eq(request_range("bytes=-0", object_size).status, 416);
+    ck_assert_int_eq(request_range("bytes=-5", object_size).status, 200);
 }
 END_TEST
 
 START_TEST(huge_ranges_do_not_overflow)
 {
-    ck_assert_int_eq(range_of("bytes=1-", UINT64_MAX), 206);
-    ck_assert_uint_eq(length, UINT64_MAX - 1);
-    ck_assert_int_eq(range_of("bytes=0-18446744073709551614", UINT64_MAX), 206);
-    ck_assert_uint_eq(length, UINT64_MAX);
+    const uint64_t object_size = UINT64_MAX;
+
+    struct response all_but_one = request_range("bytes=1-", object_size);
+    ck_assert_int_eq(all_but_one.status, 206);
+    ck_assert_uint_eq(all_but_one.length, object_size - 1);
+
+    struct response all = request_range("bytes=0-18446744073709551614", object_size);
+    ck_assert_int_eq(all.status, 206);
+    ck_assert_uint_eq(all.length, object_size);
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {dates_are_written_and_parsed,
+    const TTest *const tests[] = {a_date_is_written_in_the_standard_format,
+                                  all_three_date_formats_of_http_are_parsed,
+                                  a_malformed_date_is_refused,
+                                  a_time_that_is_out_of_range_is_still_written_as_a_valid_date,
                                   no_condition_gives_200,
-                                  if_none_match_compares_weakly,
+                                  if_none_match_gives_304_if_it_lists_the_etag,
+                                  if_none_match_gives_200_for_other_and_malformed_etags,
                                   if_match_compares_strongly,
                                   times_are_compared_and_invalid_ones_ignored,
-                                  conditions_apply_in_order,
+                                  a_condition_on_the_etag_replaces_the_same_condition_on_the_time,
+                                  if_none_match_applies_only_after_the_preconditions_have_passed,
                                   if_range_needs_the_exact_tag_or_time,
                                   one_range_gives_206,
                                   an_ignored_range_gives_200,
                                   an_unsatisfiable_range_gives_416,
+                                  an_empty_object_satisfies_only_a_request_for_its_last_bytes,
                                   huge_ranges_do_not_overflow,
                                   NULL};
-    Suite *suite = suite_create("volume conditions");
-    (void)suite_case(suite, "conditions", tests);
+    Suite *suite = suite_create("common_conditions");
+    suite_case(suite, "conditions", tests);
     return suite_run(suite);
 }

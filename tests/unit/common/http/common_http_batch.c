@@ -21,7 +21,7 @@
 #include "common/http/client/http_client.h"
 #include "common/http/http_batch_format.h"
 #include "common/http/server/http_server.h"
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 
 enum { CALLS_MAX = 200, BATCHES_MAX = 16 };
 
@@ -34,24 +34,24 @@ static uint16_t port;
 /* --- The server --- */
 
 /* A batch waits here until the test responds to it. */
-static struct received {
+static struct received_batch {
     struct http_request *req;
     struct buf body;
-    bool started;
-    unsigned count;
+    bool started;   /* The response has begun. */
+    unsigned count; /* The number of frames. */
     struct http_batch_frame frames[HTTP_BATCH_REQUESTS_MAX];
 } batches[BATCHES_MAX];
 static unsigned batches_begun, batches_complete, ordinary_requests;
 
 static size_t body_received(void *arg, const char *data, size_t len)
 {
-    buf_add(&((struct received *)arg)->body, data, len);
+    buf_add(&((struct received_batch *)arg)->body, data, len);
     return len;
 }
 
 static void body_complete(void *arg, enum status st)
 {
-    struct received *batch = arg;
+    struct received_batch *batch = arg;
     ck_assert_int_eq(st, ST_OK);
     ck_assert_uint_le(batch->body.len, HTTP_BATCH_BYTES_MAX);
     batch->count = http_batch_split(batch->body.data, batch->body.len, batch->frames);
@@ -63,12 +63,13 @@ static void handle(struct http_request *req, void *arg UNUSED)
     static const struct http_body_sink sink = {body_received, body_complete};
     if (http_request_method(req) != HTTP_POST) {
         ordinary_requests++;
-        http_reply(req, 200, "alone", 5);
+        http_reply(req, 200, "alone", strlen("alone"));
         return;
     }
     ck_assert_uint_lt(batches_begun, BATCHES_MAX);
     batches[batches_begun].req = req;
-    http_request_read_body(req, &sink, &batches[batches_begun++]);
+    http_request_read_body(req, &sink, &batches[batches_begun]);
+    batches_begun++;
 }
 
 static void stop_loop(void *arg UNUSED)
@@ -76,11 +77,14 @@ static void stop_loop(void *arg UNUSED)
     loop_stop(loop);
 }
 
+/* Runs the event loop until the counter has exactly this value. */
 static void run_until(const unsigned *counter, unsigned wanted)
 {
-    for (uint64_t deadline = loop_now_ms() + 20000; *counter < wanted; loop_run(loop)) {
+    uint64_t deadline = loop_now_ms() + 20000;
+    while (*counter < wanted) {
         ck_assert_msg(loop_now_ms() < deadline, "got %u instead of %u", *counter, wanted);
         loop_timer_set(tick, 1);
+        loop_run(loop);
     }
     ck_assert_uint_eq(*counter, wanted);
 }
@@ -90,7 +94,8 @@ static void piece_sent(void *sent, bool alive UNUSED)
     *(unsigned *)sent = 1;
 }
 
-static void send_text(struct received *batch, const char *text)
+/* Sends the next piece of the response to a batch, whose own status is 200. */
+static void send_text(struct received_batch *batch, const char *text)
 {
     unsigned sent = 0;
     if (!batch->started)
@@ -100,8 +105,9 @@ static void send_text(struct received *batch, const char *text)
     run_until(&sent, 1);
 }
 
-/* The body of the response is the number of the request. It is sent in two pieces. */
-static void respond(struct received *batch, unsigned number, int status)
+/* Responds to frame `number` of a batch. The body is that number as two digits. The frame's line
+ * and its content are sent separately. */
+static void respond_to_frame(struct received_batch *batch, unsigned number, int status)
 {
     char line[32], text[100];
     int len = snprintf(text, sizeof text, "HTTP/1.1 %d X\r\nContent-Length: 2\r\n\r\n%02u", status,
@@ -138,31 +144,39 @@ static void call_done(void *arg, struct http_call *call, enum status st)
         http_call_cancel(result->cancels->call);
 }
 
-/* Starts a small call to the server at `base`, which is a path. */
-static void start_at(const char *base, struct http_call_spec spec)
+/* Starts call N, whose path is `base`/N. Calls with different bases count as going to different
+ * servers. Nothing is sent before the loop runs. */
+static void start_call_at(const char *base, struct http_call_spec spec)
 {
-    char url[100], batch_url[100];
-    struct result *result = &results[calls_started];
-    (void)snprintf(url, sizeof url, "http://127.0.0.1:%u%s/%u", port, base, calls_started++);
+    unsigned number = calls_started++;
+    char url[100];
+    (void)snprintf(url, sizeof url, "http://127.0.0.1:%u%s/%u", port, base, number);
+    char batch_url[100];
     (void)snprintf(batch_url, sizeof batch_url, "http://127.0.0.1:%u%s/admin/batch", port, base);
-    spec.method = spec.method ? spec.method : spec.body ? "PUT" : "GET";
+
     spec.has_body = spec.body != NULL;
     spec.url = url;
     spec.small = true;
     spec.batch_url = batch_url;
     spec.done = call_done;
-    spec.arg = result;
-    result->call = http_call_start(client, &spec);
-    ck_assert_ptr_nonnull(result->call);
+    spec.arg = &results[number];
+    results[number].call = http_call_start(client, &spec);
+    ck_assert_ptr_nonnull(results[number].call);
 }
 
-static void start_many(unsigned count, struct http_call_spec spec)
+static void start_calls(unsigned count, struct http_call_spec spec)
 {
-    while (count--)
-        start_at("", spec);
+    for (unsigned i = 0; i < count; i++)
+        start_call_at("", spec);
 }
 
-static const struct http_call_spec get = {.method = "GET"}, delete = {.method = "DELETE"};
+static char largest_object[HTTP_BATCH_OBJECT_MAX];
+
+static const struct http_call_spec get = {.method = "GET"};
+static const struct http_call_spec delete = {.method = "DELETE"};
+static const struct http_call_spec repeatable_delete = {.method = "DELETE", .repeatable = true};
+static const struct http_call_spec largest_put = {
+    .method = "PUT", .body = largest_object, .body_length = sizeof largest_object};
 
 static void setup(void)
 {
@@ -170,7 +184,8 @@ static void setup(void)
     loop = loop_new();
     ck_assert_ptr_nonnull(loop);
     tick = loop_timer_new(loop, stop_loop, NULL);
-    client = http_client_new(loop, 4);
+    const unsigned max_idle_connections = 4;
+    client = http_client_new(loop, max_idle_connections);
     const struct http_server_options options = {.loop = loop,
                                                 .listen = "127.0.0.1",
                                                 .exclusive = true,
@@ -195,100 +210,157 @@ static void teardown(void)
 
 START_TEST(a_single_call_is_an_ordinary_request)
 {
-    start_many(1, get);
+    start_calls(1, get);
     run_until(&calls_done, 1);
-    start_many(2, get);
+    ck_assert_str_eq(results[0].body, "alone");
+
+    /* The same holds for a call that is left alone by a cancellation. */
+    start_calls(2, get);
     http_call_cancel(results[1].call);
     run_until(&calls_done, 2);
-    ck_assert_str_eq(results[0].body, "alone");
     ck_assert_str_eq(results[2].body, "alone");
-    ck_assert(ordinary_requests == 2 && !batches_begun);
+
+    ck_assert_uint_eq(ordinary_requests, 2);
+    ck_assert_uint_eq(batches_begun, 0);
 }
 END_TEST
 
-START_TEST(each_call_ends_when_its_response_arrives)
+/* Starts two GETs, a PUT and a DELETE, cancels the first GET, and waits for the batch. Its frames 0
+ * to 2 then belong to the calls 1 to 3. */
+static void send_mixed_batch(void)
 {
     static const char *const headers[] = {"Content-MD5: x", NULL};
-    char expected[200];
-    start_many(2, get);
-    start_many(1, (struct http_call_spec){.body = "data", .body_length = 4, .headers = headers});
-    start_many(1, delete);
-
-    /* A cancelled call is left out, and the others are framed as complete requests. */
+    start_calls(2, get);
+    start_calls(1, (struct http_call_spec){
+                       .method = "PUT", .body = "data", .body_length = 4, .headers = headers});
+    start_calls(1, delete);
     http_call_cancel(results[0].call);
     run_until(&batches_complete, 1);
-    ck_assert_uint_eq(batches[0].count, 3);
-    int len = snprintf(expected, sizeof expected,
-                       "PUT /2 HTTP/1.1\r\nHost: 127.0.0.1:%u\r\nContent-MD5: x\r\n"
-                       "Content-Length: 4\r\n\r\ndata",
-                       port);
-    ck_assert_uint_eq(batches[0].frames[1].len, (size_t)len);
-    ck_assert_mem_eq(batches[0].frames[1].data, expected, (size_t)len);
+}
 
-    /* The responses arrive in reverse order, and each ends its call at once. */
-    static const int statuses[] = {200, 422, 404};
-    for (unsigned i = 3; i-- > 0;) {
-        respond(batches, i, statuses[i]);
-        run_until(&calls_done, 3 - i);
-        ck_assert(results[i + 1].done && !results[i + 1].st);
-        ck_assert_int_eq(results[i + 1].status, statuses[i]);
-        ck_assert_int_eq(results[i + 1].body[1] - '0', i);
-    }
+START_TEST(a_batch_has_a_complete_request_for_each_call_that_is_not_cancelled)
+{
+    send_mixed_batch();
+
+    ck_assert_uint_eq(batches[0].count, 3);
+    SCOPED_BUF expected_put = BUF_INIT;
+    buf_addf(&expected_put,
+             "PUT /2 HTTP/1.1\r\nHost: 127.0.0.1:%u\r\nContent-MD5: x\r\n"
+             "Content-Length: 4\r\n\r\ndata",
+             port);
+    ck_assert_uint_eq(batches[0].frames[1].len, expected_put.len);
+    ck_assert_mem_eq(batches[0].frames[1].data, expected_put.data, expected_put.len);
+}
+END_TEST
+
+static void assert_got_response(const struct result *result, int status, const char *body)
+{
+    ck_assert(result->done);
+    ck_assert_int_eq(result->st, ST_OK);
+    ck_assert_int_eq(result->status, status);
+    ck_assert_str_eq(result->body, body);
+}
+
+/* The responses arrive in reverse order. */
+START_TEST(each_call_ends_when_its_response_arrives)
+{
+    send_mixed_batch();
+
+    respond_to_frame(&batches[0], 2, 404);
+    run_until(&calls_done, 1);
+    assert_got_response(&results[3], 404, "02");
+
+    respond_to_frame(&batches[0], 1, 422);
+    run_until(&calls_done, 2);
+    assert_got_response(&results[2], 422, "01");
+
+    respond_to_frame(&batches[0], 0, 200);
+    run_until(&calls_done, 3);
+    assert_got_response(&results[1], 200, "00");
+
     ck_assert_uint_eq(ordinary_requests, 0);
 }
 END_TEST
 
+static bool has_batch_of(unsigned requests)
+{
+    for (unsigned i = 0; i < batches_begun; i++)
+        if (batches[i].count == requests)
+            return true;
+    return false;
+}
+
 START_TEST(batches_are_split_by_server_count_and_size)
 {
-    static char object[HTTP_BATCH_OBJECT_MAX];
-    for (int i = 0; i < 70; i++) {
-        start_at("/a", get);
-        if (i < 20)
-            start_at("/b", (struct http_call_spec){.body = object, .body_length = sizeof object});
+    enum { GETS = 70, PUTS = 20 };
+    for (int i = 0; i < GETS; i++) {
+        start_call_at("/a", get);
+        if (i < PUTS)
+            start_call_at("/b", largest_put);
     }
 
-    /* A batch has at most 64 requests and 256 KiB. The 70 calls to /a thus form batches of 64 and
-     * 6, and the 20 uploads of 16 KiB to /b form batches of 15 and 5. The order is open, so a batch
-     * of N calls sets bit N - 1. */
     run_until(&batches_complete, 4);
-    uint64_t sizes = 0;
-    for (size_t i = 0; i < 4; i++)
-        sizes |= (uint64_t)1 << (batches[i].count - 1);
-    ck_assert(sizes == (1ULL << 63 | 1 << (6 - 1) | 1 << (15 - 1) | 1 << (5 - 1)));
+
+    /* A batch has at most 64 requests. */
+    ck_assert(has_batch_of(64));
+    ck_assert(has_batch_of(GETS - 64));
+    /* A batch has at most 256 KiB, which is enough for 15 uploads of 16 KiB with their headers. */
+    ck_assert(has_batch_of(15));
+    ck_assert(has_batch_of(PUTS - 15));
 }
 END_TEST
 
-/* After a refusal nothing was carried out. After another error, that is unknown. */
-static const struct {
-    int status;
-    bool resent;
-} batch_errors[] = {{404, true}, {405, true}, {413, true}, {503, true}, {500, false}, {504, false}};
-
-START_TEST(calls_are_resent_alone_only_if_the_batch_was_refused)
+/* The body declines call 0, but the client must ignore the body of an error. */
+static void fail_batch_of_three_deletes(int status)
 {
-    start_many(3, delete);
+    start_calls(3, delete);
     run_until(&batches_complete, 1);
-    http_reply(batches[0].req, batch_errors[_i].status, "0 0\n", 4);
+    http_reply(batches[0].req, status, "0 0\n", strlen("0 0\n"));
     run_until(&calls_done, 3);
-    ck_assert_uint_eq(ordinary_requests, batch_errors[_i].resent ? 3 : 0);
+}
+
+/* These statuses mean that the server has carried out none of the calls. */
+static const int refusals[] = {404, 405, 413, 503};
+
+START_TEST(the_calls_of_a_refused_batch_are_resent_alone)
+{
+    fail_batch_of_three_deletes(refusals[_i]);
+
+    ck_assert_uint_eq(ordinary_requests, 3);
     for (size_t i = 0; i < 3; i++)
-        ck_assert_int_eq(results[i].st, batch_errors[_i].resent ? ST_OK : ST_PEER);
+        ck_assert_int_eq(results[i].st, ST_OK);
+}
+END_TEST
+
+/* After these statuses, the server may have carried out some of the calls. */
+static const int other_errors[] = {500, 504};
+
+START_TEST(the_calls_of_a_failed_batch_are_not_resent)
+{
+    fail_batch_of_three_deletes(other_errors[_i]);
+
+    ck_assert_uint_eq(ordinary_requests, 0);
+    for (size_t i = 0; i < 3; i++)
+        ck_assert_int_eq(results[i].st, ST_PEER);
 }
 END_TEST
 
 START_TEST(a_bad_response_affects_only_its_own_call)
 {
-    start_many(5, get);
+    start_calls(5, get);
     run_until(&batches_complete, 1);
 
-    /* Call 0 is declined, 1 gets junk, 2 is refused, 3 gets two responses, and 4 gets none. */
-    send_text(batches, "0 0\n1 4\njunk63 4\njunk");
-    send_text(batches, "2 47\nHTTP/1.1 403 No\r\nLarder-Refused: old secret\r\n\r\n");
-    respond(batches, 3, 200);
-    respond(batches, 3, 500);
-    http_reply_end(batches[0].req, true);
-
+    /* Call 0 is declined, and call 1 gets junk. The batch has no call 63. */
+    send_text(&batches[0], "0 0\n1 4\njunk63 4\njunk");
+    /* Call 2 is refused. */
+    send_text(&batches[0], "2 47\nHTTP/1.1 403 No\r\nLarder-Refused: old secret\r\n\r\n");
+    /* Call 3 gets two responses, and call 4 gets none. */
+    respond_to_frame(&batches[0], 3, 200);
+    respond_to_frame(&batches[0], 3, 500);
+    const bool is_complete = true;
+    http_reply_end(batches[0].req, is_complete);
     run_until(&calls_done, 5);
+
     ck_assert_str_eq(results[0].body, "alone");
     ck_assert_int_eq(results[1].st, ST_PEER);
     ck_assert_int_eq(results[2].st, ST_UNAVAILABLE);
@@ -300,20 +372,25 @@ END_TEST
 
 START_TEST(malformed_frames_fail_the_remaining_calls)
 {
-    start_many(2, get);
+    start_calls(2, get);
     run_until(&batches_complete, 1);
-    respond(batches, 0, 200);
-    send_text(batches, "<html>");
+
+    respond_to_frame(&batches[0], 0, 200);
+    send_text(&batches[0], "<html>");
     run_until(&calls_done, 2);
-    ck_assert(!results[0].st && results[1].st == ST_PEER);
+
+    ck_assert_int_eq(results[0].st, ST_OK);
+    ck_assert_int_eq(results[1].st, ST_PEER);
 }
 END_TEST
 
 START_TEST(an_unreachable_server_fails_all_calls)
 {
-    http_server_drain(server);
-    start_many(2, get);
+    http_server_drain(server); /* The server stops listening. */
+
+    start_calls(2, get);
     run_until(&calls_done, 2);
+
     for (size_t i = 0; i < 2; i++) {
         ck_assert_int_eq(results[i].st, ST_UNAVAILABLE);
         ck_assert_str_eq(results[i].why, strerror(ECONNREFUSED));
@@ -324,85 +401,158 @@ END_TEST
 /* When the first DELETE times out, the client waits for a grace period of 1000 ms, and then decides
  * whether to abort the batch. The second call times out after that, which shows that the batch has
  * survived. */
-START_TEST(timeouts_and_cancellations_spare_the_others)
+START_TEST(timeouts_and_cancellations_spare_the_other_calls)
 {
-    start_many(1, (struct http_call_spec){.method = "DELETE", .timeout_ms = 300});
-    start_many(1, (struct http_call_spec){.stall_ms = 1800});
-    start_many(3, delete);
+    start_calls(1, (struct http_call_spec){.method = "DELETE", .timeout_ms = 300});
+    start_calls(1, (struct http_call_spec){.method = "GET", .stall_ms = 1800});
+    start_calls(3, delete);
     results[2].cancels = &results[3];
     run_until(&batches_complete, 1);
+
     run_until(&calls_done, 2);
-    ck_assert(results[0].st == ST_PEER_TIMEOUT && results[1].st == ST_PEER_TIMEOUT);
+    ck_assert_int_eq(results[0].st, ST_PEER_TIMEOUT);
+    ck_assert_int_eq(results[1].st, ST_PEER_TIMEOUT);
+
+    /* The server now responds to all five calls. The end of call 2 cancels call 3. */
     for (unsigned i = 0; i < 5; i++)
-        respond(batches, i, 200);
+        respond_to_frame(&batches[0], i, 200);
     run_until(&calls_done, 4);
-    ck_assert(results[2].status == 200 && !results[3].done && results[4].status == 200);
+    ck_assert_int_eq(results[2].status, 200);
+    ck_assert(!results[3].done);
+    ck_assert_int_eq(results[4].status, 200);
 }
 END_TEST
 
-/* A listener that reads nothing stands for a network that is down. With `_i` 0 one write is given
- * up, and otherwise all are. */
-START_TEST(a_write_that_was_given_up_is_not_delivered_later)
+/* Sends later calls to a listener that reads nothing, like a network that is down. Returns it. */
+static int redirect_calls_to_stalled_listener(void)
 {
-    static char object[HTTP_BATCH_OBJECT_MAX];
-    struct sockaddr_in at = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    socklen_t len = sizeof at;
-    const int small_window = 4096;
     int listener = socket(AF_INET, SOCK_STREAM, 0);
-    ck_assert(!setsockopt(listener, SOL_SOCKET, SO_RCVBUF, &small_window, sizeof small_window) &&
-              !bind(listener, (struct sockaddr *)&at, len) && !listen(listener, 1) &&
-              !getsockname(listener, (struct sockaddr *)&at, &len));
-    port = ntohs(at.sin_port);
+    const int small_window = 4096;
+    ck_assert_int_eq(
+        setsockopt(listener, SOL_SOCKET, SO_RCVBUF, &small_window, sizeof small_window), 0);
 
-    struct http_call_spec put = {.body = object, .body_length = sizeof object, .timeout_ms = 1000};
-    start_many(1, put);
-    put.timeout_ms = _i ? 1000 : 0;
-    start_many(2, put);
-    run_until(&calls_done, 3);
-    ck_assert_int_eq(results[2].st, _i ? ST_PEER_TIMEOUT : ST_PEER);
+    struct sockaddr_in address = {.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
+    socklen_t len = sizeof address;
+    ck_assert_int_eq(bind(listener, (struct sockaddr *)&address, len), 0);
+    ck_assert_int_eq(listen(listener, 1), 0);
+    ck_assert_int_eq(getsockname(listener, (struct sockaddr *)&address, &len), 0);
+    port = ntohs(address.sin_port);
+    return listener;
+}
 
-    /* The connection was reset before all the writes had arrived. */
+/* Reads the listener's connection, and checks that it was reset before `bytes` had arrived. */
+static void assert_reset_before(int listener, size_t bytes)
+{
     int fd = accept(listener, NULL, NULL);
-    ssize_t got;
+    char piece[HTTP_BATCH_OBJECT_MAX];
     size_t total = 0;
-    while ((got = read(fd, object, sizeof object)) > 0)
+    ssize_t got;
+    while ((got = read(fd, piece, sizeof piece)) > 0)
         total += (size_t)got;
-    bool was_reset = got < 0 && errno == ECONNRESET;
-    ck_assert(was_reset && total < 3 * sizeof object);
+    int error = errno;
 
+    ck_assert_int_lt(got, 0);
+    ck_assert_int_eq(error, ECONNRESET);
+    ck_assert_uint_lt(total, bytes);
     (void)close(fd);
+}
+
+START_TEST(a_write_that_has_timed_out_is_not_delivered_later)
+{
+    int listener = redirect_calls_to_stalled_listener();
+    struct http_call_spec put_with_timeout = largest_put;
+    put_with_timeout.timeout_ms = 1000;
+
+    start_calls(1, put_with_timeout);
+    start_calls(2, largest_put);
+    run_until(&calls_done, 3);
+
+    /* The client has aborted the batch, so the writes without a timeout fail too. */
+    ck_assert_int_eq(results[2].st, ST_PEER);
+    assert_reset_before(listener, 3 * sizeof largest_object);
     (void)close(listener);
 }
 END_TEST
 
-/* The server closes a reused connection without responding. The batch is repeated, unless (with
- * `_i` 1) a write in it has been cancelled since it was sent, or (with 2) must not be repeated. */
-START_TEST(a_batch_is_repeated_only_if_all_its_writes_are_wanted)
+START_TEST(a_batch_whose_writes_have_all_timed_out_is_not_delivered_later)
 {
-    start_many(1, get);
-    run_until(&calls_done, 1);
+    int listener = redirect_calls_to_stalled_listener();
+    struct http_call_spec put_with_timeout = largest_put;
+    put_with_timeout.timeout_ms = 1000;
 
-    start_many(1, (struct http_call_spec){.method = "DELETE", .repeatable = _i != 2});
-    start_many(2, (struct http_call_spec){.method = "DELETE", .repeatable = true});
-    run_until(&batches_complete, 1);
+    start_calls(3, put_with_timeout);
+    run_until(&calls_done, 3);
 
-    if (_i == 1)
-        http_call_cancel(results[1].call);
-    http_reply_start(batches[0].req, 200);
-    http_reply_end(batches[0].req, false);
-
-    run_until(_i ? &calls_done : &batches_complete, 2 + (unsigned)_i);
-    ck_assert_uint_eq(batches_begun, _i ? 1 : 2);
-    ck_assert_int_eq(results[2].st, _i ? ST_PEER : ST_OK);
+    ck_assert_int_eq(results[2].st, ST_PEER_TIMEOUT);
+    assert_reset_before(listener, 3 * sizeof largest_object);
+    (void)close(listener);
 }
 END_TEST
 
-/* The fixture frees the client, and the sanitizers check the rest. */
+/* Completes call 0, so that the next batch reuses its connection. */
+static void open_connection_with_one_call(void)
+{
+    start_calls(1, get);
+    run_until(&calls_done, 1);
+}
+
+static void reset_connection_without_responding(struct received_batch *batch)
+{
+    const bool is_complete = false;
+    http_reply_start(batch->req, 200);
+    http_reply_end(batch->req, is_complete);
+}
+
+START_TEST(a_batch_is_repeated_if_a_reused_connection_breaks)
+{
+    open_connection_with_one_call();
+    start_calls(3, repeatable_delete);
+    run_until(&batches_complete, 1);
+
+    reset_connection_without_responding(&batches[0]);
+    run_until(&batches_complete, 2);
+
+    ck_assert_uint_eq(batches_begun, 2);
+    ck_assert(!results[2].done); /* The call has not failed, and waits for the second batch. */
+}
+END_TEST
+
+START_TEST(a_batch_is_not_repeated_if_one_of_its_writes_was_cancelled)
+{
+    open_connection_with_one_call();
+    start_calls(3, repeatable_delete);
+    run_until(&batches_complete, 1);
+
+    http_call_cancel(results[1].call);
+    reset_connection_without_responding(&batches[0]);
+    run_until(&calls_done, 3); /* These are the calls 0, 2 and 3. */
+
+    ck_assert_uint_eq(batches_begun, 1);
+    ck_assert_int_eq(results[2].st, ST_PEER);
+}
+END_TEST
+
+START_TEST(a_batch_is_not_repeated_if_one_of_its_writes_is_not_repeatable)
+{
+    open_connection_with_one_call();
+    start_calls(1, delete);
+    start_calls(2, repeatable_delete);
+    run_until(&batches_complete, 1);
+
+    reset_connection_without_responding(&batches[0]);
+    run_until(&calls_done, 4);
+
+    ck_assert_uint_eq(batches_begun, 1);
+    ck_assert_int_eq(results[2].st, ST_PEER);
+}
+END_TEST
+
+/* One batch has been sent, and another is still being collected. The sanitizers check for leaks. */
 START_TEST(freeing_the_client_drops_its_batches)
 {
-    start_many(2, get);
+    start_calls(2, get);
     run_until(&batches_complete, 1);
-    start_many(2, get);
+    start_calls(2, get);
     http_client_free(client);
     client = NULL;
     ck_assert_uint_eq(calls_done, 0);
@@ -411,21 +561,28 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_single_call_is_an_ordinary_request,
-                                  each_call_ends_when_its_response_arrives,
-                                  batches_are_split_by_server_count_and_size,
-                                  a_bad_response_affects_only_its_own_call,
-                                  malformed_frames_fail_the_remaining_calls,
-                                  an_unreachable_server_fails_all_calls,
-                                  timeouts_and_cancellations_spare_the_others,
-                                  freeing_the_client_drops_its_batches,
-                                  NULL};
-    Suite *suite = suite_create("http batches");
+    const TTest *const tests[] = {
+        a_single_call_is_an_ordinary_request,
+        a_batch_has_a_complete_request_for_each_call_that_is_not_cancelled,
+        each_call_ends_when_its_response_arrives,
+        batches_are_split_by_server_count_and_size,
+        a_bad_response_affects_only_its_own_call,
+        malformed_frames_fail_the_remaining_calls,
+        an_unreachable_server_fails_all_calls,
+        timeouts_and_cancellations_spare_the_other_calls,
+        a_write_that_has_timed_out_is_not_delivered_later,
+        a_batch_whose_writes_have_all_timed_out_is_not_delivered_later,
+        a_batch_is_repeated_if_a_reused_connection_breaks,
+        a_batch_is_not_repeated_if_one_of_its_writes_was_cancelled,
+        a_batch_is_not_repeated_if_one_of_its_writes_is_not_repeatable,
+        freeing_the_client_drops_its_batches,
+        NULL};
+    Suite *suite = suite_create("common_http_batch");
     TCase *tcase = suite_case(suite, "client", tests);
-    tcase_add_loop_test(tcase, calls_are_resent_alone_only_if_the_batch_was_refused, 0,
-                        sizeof batch_errors / sizeof *batch_errors);
-    tcase_add_loop_test(tcase, a_write_that_was_given_up_is_not_delivered_later, 0, 2);
-    tcase_add_loop_test(tcase, a_batch_is_repeated_only_if_all_its_writes_are_wanted, 0, 3);
+    tcase_add_loop_test(tcase, the_calls_of_a_refused_batch_are_resent_alone, 0,
+                        ROW_COUNT(refusals));
+    tcase_add_loop_test(tcase, the_calls_of_a_failed_batch_are_not_resent, 0,
+                        ROW_COUNT(other_errors));
     tcase_add_checked_fixture(tcase, setup, teardown);
     return suite_run(suite);
 }

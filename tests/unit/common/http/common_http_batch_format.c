@@ -11,61 +11,110 @@
 
 #include "common/base/buf.h"
 #include "common/http/client/http_response.h"
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 
-/* Random frames come back unchanged, however the input is cut into pieces. `_i` is the seed. */
-START_TEST(frames_survive_a_round_trip)
+enum { SEEDS = 20 };
+
+static char content[HTTP_BATCH_FRAME_MAX]; /* Each frame has the first bytes of this array. */
+
+/* Appends random frames to `body`, stores their lengths, and returns their number. */
+static unsigned add_random_frames(struct buf *body, size_t *lengths, unsigned *seed)
 {
-    static char content[HTTP_BATCH_FRAME_MAX];
-    unsigned seed = (unsigned)_i, count = 1 + (unsigned)rand_r(&seed) % HTTP_BATCH_REQUESTS_MAX;
-    size_t lengths[HTTP_BATCH_REQUESTS_MAX] = {0}, offset = 0, arrived = 0;
-    struct http_batch_frame frame, frames[HTTP_BATCH_REQUESTS_MAX];
-    struct buf body = BUF_INIT;
-
+    static const char bytes_like_frame_lines[] = {'0', '1', ' ', '\n', '\0'};
+    unsigned count = 1 + (unsigned)rand_r(seed) % HTTP_BATCH_REQUESTS_MAX;
     for (size_t i = 0; i < sizeof content; i++)
-        content[i] = "01 \n\0"[rand_r(&seed) % 5]; /* It looks like frame lines. */
+        content[i] = bytes_like_frame_lines[rand_r(seed) % ROW_COUNT(bytes_like_frame_lines)];
+
     for (unsigned i = 0; i < count; i++) {
-        lengths[i] = sizeof content >> rand_r(&seed) % 17;
-        http_batch_begin_frame(&body, i, lengths[i]);
-        buf_add(&body, content, lengths[i]);
+        int halvings = rand_r(seed) % 17; /* After 16 of them, the frame is empty. */
+        lengths[i] = sizeof content >> halvings;
+        http_batch_begin_frame(body, i, lengths[i]);
+        buf_add(body, content, lengths[i]);
     }
+    return count;
+}
 
-    ck_assert_uint_eq(http_batch_split(body.data, body.len, frames), count);
+/* Lets random pieces of `body` arrive until the frame at `*offset` is complete, and returns it. */
+static struct http_batch_frame read_next_frame(const struct buf *body, size_t *arrived,
+                                               size_t *offset, unsigned *seed)
+{
+    struct http_batch_frame frame;
+    enum http_batch_result result = http_batch_read_frame(body->data, *arrived, offset, &frame);
+    while (result == HTTP_BATCH_INCOMPLETE) {
+        ck_assert_uint_lt(*arrived, body->len);
+        size_t remaining = body->len - *arrived;
+        size_t piece_max = 1 + (remaining - 1) / 50;
+        *arrived += 1 + (size_t)rand_r(seed) % piece_max;
+        result = http_batch_read_frame(body->data, *arrived, offset, &frame);
+    }
+    ck_assert_int_eq(result, HTTP_BATCH_FRAME);
+    return frame;
+}
 
-    /* The incremental reader finds the same frames. */
-    for (unsigned i = 0; i < count; i++) {
-        enum http_batch_result result;
-        while ((result = http_batch_read_frame(body.data, arrived, &offset, &frame)) ==
-               HTTP_BATCH_INCOMPLETE) {
-            ck_assert_uint_lt(arrived, body.len);
-            arrived += 1 + (size_t)rand_r(&seed) % (1 + (body.len - arrived - 1) / 50);
+START_TEST(random_frames_survive_a_round_trip)
+{
+    for (unsigned round = 0; round < SEEDS; round++) {
+        unsigned seed = round;
+        SCOPED_BUF body = BUF_INIT;
+        size_t lengths[HTTP_BATCH_REQUESTS_MAX] = {0};
+        unsigned count = add_random_frames(&body, lengths, &seed);
+
+        struct http_batch_frame frames[HTTP_BATCH_REQUESTS_MAX];
+        ck_assert_uint_eq(http_batch_split(body.data, body.len, frames), count);
+
+        /* The incremental reader finds the same frames, however the body is cut into pieces. */
+        size_t arrived = 0;
+        size_t offset = 0;
+        for (unsigned i = 0; i < count; i++) {
+            struct http_batch_frame frame = read_next_frame(&body, &arrived, &offset, &seed);
+            ck_assert_uint_eq(frame.number, i);
+            ck_assert_uint_eq(frame.len, lengths[i]);
+            ck_assert_ptr_eq(frame.data, frames[i].data);
+            ck_assert_mem_eq(frame.data, content, frame.len);
         }
-        ck_assert_int_eq(result, HTTP_BATCH_FRAME);
-        ck_assert(frame.number == i && frame.len == lengths[i] && frame.data == frames[i].data);
-        ck_assert_mem_eq(frame.data, content, frame.len);
+        ck_assert_uint_eq(offset, body.len);
     }
-    ck_assert_uint_eq(offset, body.len);
-    buf_free(&body);
 }
 END_TEST
 
 START_TEST(malformed_requests_are_rejected)
 {
-    static const char *const bodies[] = {
-        "",        "0 1\n",   "0 1\nab",   "1 1\na",  "0 1\na0 1\nb",
-        "0 -1\na", "0 01\na", "00 1\na",   "0  1\na", "0 1\r\na",
-        " 1\na",   "0 \n",    "0 32769\n", "64 1\na", "0 18446744073709551617\na"};
+    static const struct {
+        const char *name, *body;
+    } rows[] = {
+        {"no frame", ""},
+        {"missing content", "0 1\n"},
+        {"surplus content", "0 1\nab"},
+        {"the first number is not 0", "1 1\na"},
+        {"a repeated number", "0 1\na0 1\nb"},
+        {"a negative length", "0 -1\na"},
+        {"a leading zero in the length", "0 01\na"},
+        {"a leading zero in the number", "00 1\na"},
+        {"two spaces", "0  1\na"},
+        {"CRLF", "0 1\r\na"},
+        {"no number", " 1\na"},
+        {"no length", "0 \n"},
+        {"a length above the limit", "0 32769\n"},
+        {"a number above the limit", "64 1\na"},
+        {"a length that is 1 if cut to 64 bits", "0 18446744073709551617\na"},
+    };
+
+    FOR_EACH (row, rows) {
+        struct http_batch_frame frames[HTTP_BATCH_REQUESTS_MAX];
+        ck_row(http_batch_split(row->body, strlen(row->body), frames) == 0);
+    }
+}
+END_TEST
+
+START_TEST(a_batch_with_one_request_too_many_is_rejected)
+{
+    const size_t frame_len = 0;
+    SCOPED_BUF body = BUF_INIT;
+    for (unsigned i = 0; i < HTTP_BATCH_REQUESTS_MAX + 1; i++)
+        http_batch_begin_frame(&body, i, frame_len);
+
     struct http_batch_frame frames[HTTP_BATCH_REQUESTS_MAX];
-
-    for (size_t i = 0; i < sizeof bodies / sizeof *bodies; i++)
-        ck_assert_msg(!http_batch_split(bodies[i], strlen(bodies[i]), frames), "%s", bodies[i]);
-
-    /* A batch with one request too many is refused. */
-    struct buf many = BUF_INIT;
-    for (unsigned i = 0; i <= HTTP_BATCH_REQUESTS_MAX; i++)
-        http_batch_begin_frame(&many, i, 0);
-    ck_assert_uint_eq(http_batch_split(many.data, many.len, frames), 0);
-    buf_free(&many);
+    ck_assert_uint_eq(http_batch_split(body.data, body.len, frames), 0);
 }
 END_TEST
 
@@ -74,7 +123,7 @@ START_TEST(a_response_is_read)
     static const char text[] =
         "HTTP/1.1 100 Continue\r\nEarly: 1\r\n\r\n"
         "HTTP/1.1 206 Partial\r\nEmpty:\r\nETag:  \"a:b\" \r\nContent-Length: 4\r\n\r\n\r\n\r\n";
-    struct http_batch_frame frame = {0, text, sizeof text - 1};
+    struct http_batch_frame frame = {.data = text, .len = strlen(text)};
     struct http_response response = {0};
 
     /* The interim response and its headers are skipped. */
@@ -83,27 +132,31 @@ START_TEST(a_response_is_read)
     ck_assert_str_eq(http_response_header(&response, "etag"), "\"a:b\"");
     ck_assert_str_eq(http_response_header(&response, "Empty"), "");
     ck_assert_ptr_null(http_response_header(&response, "Early"));
-    ck_assert_str_eq(frame.data, "\r\n\r\n");
+    ck_assert_str_eq(frame.data, "\r\n\r\n"); /* The frame now holds only the body. */
     http_response_free(&response);
 }
 END_TEST
 
 START_TEST(malformed_responses_are_rejected)
 {
-    static const char *const texts[] = {"HTTP/1.1 200 OK\r\n",
-                                        "HTTP/1.1 2000 OK\r\n\r\n",
-                                        "HTTP/1.1 20x OK\r\n\r\n",
-                                        "ICY 200 OK\r\n\r\n",
-                                        "HTTP/1.1 100 Continue\r\n\r\n",
-                                        "HTTP/1.1 200 OK\r\nno colon\r\n\r\n",
-                                        "HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nab",
-                                        "HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\nab",
-                                        "HTTP/1.1 200 OK\r\n\r\nab"};
+    static const struct {
+        const char *name, *text;
+    } rows[] = {
+        {"the headers do not end", "HTTP/1.1 200 OK\r\n"},
+        {"a status of four digits", "HTTP/1.1 2000 OK\r\n\r\n"},
+        {"a letter in the status", "HTTP/1.1 20x OK\r\n\r\n"},
+        {"another protocol", "ICY 200 OK\r\n\r\n"},
+        {"only an interim response", "HTTP/1.1 100 Continue\r\n\r\n"},
+        {"a header without a colon", "HTTP/1.1 200 OK\r\nno colon\r\n\r\n"},
+        {"the body is too short", "HTTP/1.1 200 OK\r\nContent-Length: 3\r\n\r\nab"},
+        {"the body is too long", "HTTP/1.1 200 OK\r\nContent-Length: 1\r\n\r\nab"},
+        {"a body without a length", "HTTP/1.1 200 OK\r\n\r\nab"},
+    };
 
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
-        struct http_batch_frame frame = {0, texts[i], strlen(texts[i])};
+    FOR_EACH (row, rows) {
+        struct http_batch_frame frame = {.data = row->text, .len = strlen(row->text)};
         struct http_response response = {0};
-        ck_assert_msg(!http_batch_read_response(&frame, &response), "%s", texts[i]);
+        ck_row(!http_batch_read_response(&frame, &response));
         http_response_free(&response);
     }
 }
@@ -111,9 +164,13 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {malformed_requests_are_rejected, a_response_is_read,
-                                  malformed_responses_are_rejected, NULL};
-    Suite *suite = suite_create("batch format");
-    tcase_add_loop_test(suite_case(suite, "format", tests), frames_survive_a_round_trip, 0, 20);
+    const TTest *const tests[] = {random_frames_survive_a_round_trip,
+                                  malformed_requests_are_rejected,
+                                  a_batch_with_one_request_too_many_is_rejected,
+                                  a_response_is_read,
+                                  malformed_responses_are_rejected,
+                                  NULL};
+    Suite *suite = suite_create("common_http_batch_format");
+    suite_case(suite, "format", tests);
     return suite_run(suite);
 }

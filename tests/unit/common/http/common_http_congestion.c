@@ -27,17 +27,27 @@ int getsockopt(int fd UNUSED, int level UNUSED, int optname UNUSED, void *optval
     return 0;
 }
 
-static bool is_congested_after(const char *host, unsigned shortest_ms, unsigned current_ms)
+/* The round-trip times of one connection, as the kernel reports them. */
+struct round_trip {
+    unsigned shortest_ms, current_ms;
+};
+
+static void take_sample(const char *host, struct round_trip times)
 {
-    measured = (struct tcp_info){.tcpi_min_rtt = shortest_ms * 1000, .tcpi_rtt = current_ms * 1000};
-    http_congestion_sample(host, 0);
-    return http_host_is_congested(host);
+    const int any_fd = 0;
+    measured = (struct tcp_info){.tcpi_min_rtt = times.shortest_ms * 1000,
+                                 .tcpi_rtt = times.current_ms * 1000};
+    http_congestion_sample(host, any_fd);
 }
 
-START_TEST(distance_is_not_congestion)
+START_TEST(a_distant_host_is_congested_only_while_its_round_trip_time_is_raised)
 {
-    ck_assert(!is_congested_after("far", 120, 130));
-    ck_assert(is_congested_after("far", 120, 200));
+    take_sample("far", (struct round_trip){.shortest_ms = 120, .current_ms = 130});
+    ck_assert(!http_host_is_congested("far"));
+
+    take_sample("far", (struct round_trip){.shortest_ms = 120, .current_ms = 200});
+    ck_assert(http_host_is_congested("far"));
+
     now_ms += 2000; /* A sample counts for two seconds. */
     ck_assert(!http_host_is_congested("far"));
 }
@@ -45,16 +55,21 @@ END_TEST
 
 START_TEST(a_new_connection_is_compared_with_earlier_ones)
 {
-    ck_assert(!is_congested_after("near", 1, 2));
-    ck_assert(is_congested_after("near", 400, 400));
+    take_sample("near", (struct round_trip){.shortest_ms = 1, .current_ms = 2});
+    ck_assert(!http_host_is_congested("near"));
+
+    /* This connection was opened during the congestion, so it has never been fast. */
+    take_sample("near", (struct round_trip){.shortest_ms = 400, .current_ms = 400});
+    ck_assert(http_host_is_congested("near"));
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {distance_is_not_congestion,
-                                  a_new_connection_is_compared_with_earlier_ones, NULL};
+    const TTest *const tests[] = {
+        a_distant_host_is_congested_only_while_its_round_trip_time_is_raised,
+        a_new_connection_is_compared_with_earlier_ones, NULL};
     Suite *suite = suite_create("common_http_congestion");
-    (void)suite_case(suite, "samples", tests);
+    suite_case(suite, "samples", tests);
     return suite_run(suite);
 }

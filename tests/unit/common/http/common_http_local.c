@@ -5,9 +5,9 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 
-START_TEST(no_socket_is_made_in_a_shared_directory)
+START_TEST(no_socket_is_made_or_used_in_a_directory_that_others_can_change)
 {
     static const struct {
         const char *name;
@@ -16,40 +16,48 @@ START_TEST(no_socket_is_made_in_a_shared_directory)
     } rows[] = {
         {.name = "private", .mode = 0700, .is_used = true},
         {.name = "everyone reads", .mode = 0755, .is_used = true},
-        {.name = "the group writes", .mode = 0720},
-        {.name = "others write", .mode = 0702},
-        {.name = "sticky", .mode = 01777},
+        {.name = "the group writes", .mode = 0720, .is_used = false},
+        {.name = "others write", .mode = 0702, .is_used = false},
+        {.name = "sticky", .mode = 01777, .is_used = false},
     };
 
+    /* One server begins to listen while the directory is still private. */
+    const unsigned loop_number = 0;
     static char dir[] = "/tmp/larder-local.XXXXXX";
-    ck_assert(mkdtemp(dir));
+    ck_assert_ptr_nonnull(mkdtemp(dir));
     http_local_use_directory(dir);
-    int earlier = http_local_listen("earlier:1", 0);
-    ck_assert_int_ge(earlier, 0);
+    int earlier_fd = http_local_listen("earlier:1", loop_number);
+    ck_assert_int_ge(earlier_fd, 0);
 
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        struct sockaddr_un name;
-        ck_assert(!chmod(dir, rows[i].mode));
-        int fd = http_local_listen("new:1", 0);
-        ck_assert_msg((fd >= 0) == rows[i].is_used, "%s: listening", rows[i].name);
-        ck_assert_msg(http_local_choose(&name, "earlier:1") == rows[i].is_used, "%s: connecting",
-                      rows[i].name);
-        if (fd >= 0) {
-            http_local_unlink(fd);
-            ck_assert(!close(fd));
+    FOR_EACH (row, rows) {
+        ck_assert_int_eq(chmod(dir, row->mode), 0);
+
+        int new_fd = http_local_listen("new:1", loop_number);
+        bool new_server_listens = new_fd >= 0;
+        ck_row(new_server_listens == row->is_used);
+
+        struct sockaddr_un address;
+        bool client_uses_earlier_socket = http_local_choose(&address, "earlier:1");
+        ck_row(client_uses_earlier_socket == row->is_used);
+
+        if (new_server_listens) {
+            http_local_unlink(new_fd);
+            ck_assert_int_eq(close(new_fd), 0);
         }
     }
 
-    ck_assert(!chmod(dir, 0700));
-    http_local_unlink(earlier);
-    ck_assert(!close(earlier) && !rmdir(dir));
+    ck_assert_int_eq(chmod(dir, 0700), 0);
+    http_local_unlink(earlier_fd);
+    ck_assert_int_eq(close(earlier_fd), 0);
+    ck_assert_int_eq(rmdir(dir), 0);
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {no_socket_is_made_in_a_shared_directory, NULL};
-    Suite *suite = suite_create("http_local");
+    const TTest *const tests[] = {no_socket_is_made_or_used_in_a_directory_that_others_can_change,
+                                  NULL};
+    Suite *suite = suite_create("common_http_local");
     suite_case(suite, "http_local", tests);
     return suite_run(suite);
 }

@@ -18,32 +18,47 @@
 #include "tests/unit/common/http/http_peer.h"
 #include "tests/unit/suite.h"
 
-static atomic_bool resolver_hangs;
-static atomic_int answer_with; /* An EAI_… error, or 0 for this machine's address. */
-static atomic_int lookup_count;
-static atomic_bool moved;             /* The name has an address at which nothing listens. */
-static atomic_bool has_two_addresses; /* The name has two addresses, and the first is dead. */
+/* How long a call waits for the lookup of its host. */
+enum { SHORT_WAIT_MS = 50, LONG_WAIT_MS = 30000 };
 
+/* The tests control the fake resolver through these variables. */
+static atomic_bool resolver_hangs;
+static atomic_int resolver_error; /* An EAI_… error, or 0. */
+static _Atomic enum {
+    LIVE_ADDRESS,
+    DEAD_ADDRESS,
+    DEAD_THEN_LIVE_ADDRESS
+} resolves_to = LIVE_ADDRESS;
+static atomic_int lookup_count;
+
+/* The server listens at the live address, 127.0.0.1. Nothing listens at the dead one, 127.0.0.2. */
 int getaddrinfo(const char *name UNUSED, const char *service UNUSED,
                 const struct addrinfo *req UNUSED, struct addrinfo **pai)
 {
-    static struct sockaddr_in address, deaf; /* Nothing listens at `deaf`. */
-    static struct addrinfo info, first;
     atomic_fetch_add(&lookup_count, 1);
     while (atomic_load(&resolver_hangs))
         (void)usleep(1000);
-    address =
+
+    static struct sockaddr_in live_address;
+    static struct addrinfo live;
+    live_address =
         (struct sockaddr_in){.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK)};
-    info = (struct addrinfo){
-        .ai_family = AF_INET, .ai_addr = (struct sockaddr *)&address, .ai_addrlen = sizeof address};
-    deaf =
+    live = (struct addrinfo){.ai_family = AF_INET,
+                             .ai_addr = (struct sockaddr *)&live_address,
+                             .ai_addrlen = sizeof live_address};
+
+    static struct sockaddr_in dead_address;
+    static struct addrinfo dead;
+    dead_address =
         (struct sockaddr_in){.sin_family = AF_INET, .sin_addr.s_addr = htonl(INADDR_LOOPBACK + 1)};
-    first = (struct addrinfo){.ai_family = AF_INET,
-                              .ai_addr = (struct sockaddr *)&deaf,
-                              .ai_addrlen = sizeof deaf,
-                              .ai_next = atomic_load(&moved) ? NULL : &info};
-    *pai = atomic_load(&has_two_addresses) || atomic_load(&moved) ? &first : &info;
-    return atomic_load(&answer_with);
+    dead = (struct addrinfo){.ai_family = AF_INET,
+                             .ai_addr = (struct sockaddr *)&dead_address,
+                             .ai_addrlen = sizeof dead_address};
+
+    if (atomic_load(&resolves_to) == DEAD_THEN_LIVE_ADDRESS)
+        dead.ai_next = &live;
+    *pai = atomic_load(&resolves_to) == LIVE_ADDRESS ? &live : &dead;
+    return atomic_load(&resolver_error);
 }
 
 void freeaddrinfo(struct addrinfo *ai UNUSED)
@@ -68,35 +83,38 @@ static void teardown(void)
 /* Sends a GET, which waits up to `name_ms` for the lookup. */
 static enum status fetch(const char *host, unsigned name_ms)
 {
-    char named[100];
-    (void)snprintf(named, sizeof named, "http://%s:%d/hello", host, port);
+    char named_url[100];
+    (void)snprintf(named_url, sizeof named_url, "http://%s:%d/hello", host, port);
     const struct http_call_spec spec = {.method = "GET",
-                                        .url = named,
+                                        .url = named_url,
                                         .name_timeout_ms = name_ms,
                                         .connect_timeout_ms = 5000,
                                         .timeout_ms = 5000};
     return http_fetch(fetcher, &spec);
 }
 
-static void *answer_soon(void *arg UNUSED)
+static void *release_resolver_soon(void *arg UNUSED)
 {
     (void)usleep(300000);
     atomic_store(&resolver_hangs, false);
     return NULL;
 }
 
-/* A lookup that ends after its call has timed out is cached for later calls. */
-START_TEST(a_late_answer_is_kept)
+START_TEST(a_lookup_that_outlasts_its_call_is_cached_for_later_calls)
 {
-    pthread_t thread;
     atomic_store(&resolver_hangs, true);
-    ck_assert_int_eq(fetch("late.test", 50), ST_UNAVAILABLE);
+    ck_assert_int_eq(fetch("late.test", SHORT_WAIT_MS), ST_UNAVAILABLE);
     ck_assert_ptr_nonnull(strstr(http_fetch_why(fetcher), "no connection ("));
-    ck_assert_int_eq(pthread_create(&thread, NULL, answer_soon, NULL), 0);
-    ck_assert_int_eq(fetch("late.test", 30000), ST_OK);
+
+    /* A second call waits for the same lookup, which now ends. */
+    pthread_t thread;
+    ck_assert_int_eq(pthread_create(&thread, NULL, release_resolver_soon, NULL), 0);
+    ck_assert_int_eq(fetch("late.test", LONG_WAIT_MS), ST_OK);
     ck_assert_int_eq(pthread_join(thread, NULL), 0);
-    atomic_store(&resolver_hangs, true); /* The resolver is not asked again. */
-    ck_assert_int_eq(fetch("late.test", 50), ST_OK);
+
+    /* A third call does not need the resolver. */
+    atomic_store(&resolver_hangs, true);
+    ck_assert_int_eq(fetch("late.test", SHORT_WAIT_MS), ST_OK);
     ck_assert_int_eq(atomic_load(&lookup_count), 1);
     atomic_store(&resolver_hangs, false);
 }
@@ -109,71 +127,85 @@ static void *interrupt_soon(void *arg UNUSED)
     return NULL;
 }
 
-/* A call that is waiting for an address can be cancelled without affecting the other calls. */
-START_TEST(a_call_that_waits_is_cancelled)
+START_TEST(a_call_can_be_cancelled_during_its_lookup)
 {
     pthread_t thread;
     atomic_store(&resolver_hangs, true);
     ck_assert_int_eq(pthread_create(&thread, NULL, interrupt_soon, NULL), 0);
-    ck_assert_int_eq(fetch("gone.test", 30000), ST_CLOSED);
+    ck_assert_int_eq(fetch("gone.test", LONG_WAIT_MS), ST_CLOSED);
     ck_assert_int_eq(pthread_join(thread, NULL), 0);
+
+    /* A later call to the same host works. */
     http_fetcher_resume(fetcher);
     atomic_store(&resolver_hangs, false);
-    ck_assert_int_eq(fetch("gone.test", 30000), ST_OK);
+    ck_assert_int_eq(fetch("gone.test", LONG_WAIT_MS), ST_OK);
 }
 END_TEST
 
 /* A name that does not exist is looked up again, and works once it exists. */
 START_TEST(an_unknown_name_is_looked_up_again)
 {
-    atomic_store(&answer_with, EAI_NONAME);
-    ck_assert_int_eq(fetch("none.test", 30000), ST_UNAVAILABLE);
+    atomic_store(&resolver_error, EAI_NONAME);
+    ck_assert_int_eq(fetch("none.test", LONG_WAIT_MS), ST_UNAVAILABLE);
     ck_assert_ptr_nonnull(strstr(http_fetch_why(fetcher), gai_strerror(EAI_NONAME)));
-    atomic_store(&answer_with, 0);
+
+    atomic_store(&resolver_error, 0);
     uint64_t until = loop_now_ms() + 20000;
-    while (fetch("none.test", 30000))
+    while (fetch("none.test", LONG_WAIT_MS) != ST_OK)
         ck_assert_uint_lt(loop_now_ms(), until);
 }
 END_TEST
 
-/* The second address is also used when a later call needs a new connection. */
-START_TEST(the_second_address_answers)
+START_TEST(the_second_address_is_used_if_the_first_is_dead)
 {
-    atomic_store(&has_two_addresses, true);
-    ck_assert_int_eq(fetch("two.test", 30000), ST_OK);
-    ck_assert_int_eq(fetch("two.test", 30000), ST_OK);
+    atomic_store(&resolves_to, DEAD_THEN_LIVE_ADDRESS);
+    ck_assert_int_eq(fetch("two.test", LONG_WAIT_MS), ST_OK);
+
+    /* The next call reuses the connection. */
+    ck_assert_int_eq(fetch("two.test", LONG_WAIT_MS), ST_OK);
     ck_assert_int_eq(atomic_load(&connections), 1);
+
+    /* A new fetcher needs a new connection, and also finds the second address. */
     http_fetcher_free(fetcher);
     fetcher = http_fetcher_new();
-    ck_assert_int_eq(fetch("two.test", 30000), ST_OK);
-    atomic_store(&has_two_addresses, false);
+    ck_assert_int_eq(fetch("two.test", LONG_WAIT_MS), ST_OK);
+    atomic_store(&resolves_to, LIVE_ADDRESS);
 }
 END_TEST
 
 /* libcurl refuses these hosts, but a volume may have been added under such a name. */
-START_TEST(unusual_host_names_work)
+START_TEST(unusual_host_names_are_accepted)
 {
     static const char *const hosts[] = {"[127.0.0.1]", "[name.test]", "a+b", "under_score.test"};
     for (size_t i = 0; i < sizeof hosts / sizeof *hosts; i++) {
-        ck_assert_msg(fetch(hosts[i], 30000) == ST_OK, "%s", hosts[i]);
+        ck_assert_msg(fetch(hosts[i], LONG_WAIT_MS) == ST_OK, "%s", hosts[i]);
         ck_assert_ptr_nonnull(strstr(last_request, hosts[i]));
     }
 }
 END_TEST
 
-/* The name loses its address while a connection to that address is kept. */
-START_TEST(a_connection_is_not_reused_after_the_name_has_moved)
+/* Looks up so many other names that the earlier names leave the cache. */
+static void evict_cached_names(void)
 {
-    ck_assert_int_eq(fetch("moved.test", 30000), ST_OK);
-    atomic_store(&moved, true);
-    for (int i = 0; i < 1000; i++) { /* Other names push it out of the cache. */
-        char other[32], addresses[HTTP_NAMES_ADDRESSES];
+    for (int i = 0; i < 1000; i++) {
+        char name[32];
+        (void)snprintf(name, sizeof name, "other%d.test", i);
+        char addresses[HTTP_NAMES_ADDRESSES];
         int error;
-        (void)snprintf(other, sizeof other, "other%d.test", i);
-        while (http_names_find(other, addresses, &error) == HTTP_NAME_PENDING)
+        while (http_names_find(name, addresses, &error) == HTTP_NAME_PENDING)
             (void)sched_yield();
     }
-    ck_assert_int_eq(fetch("moved.test", 30000), ST_UNAVAILABLE);
+}
+
+START_TEST(a_connection_is_not_reused_after_the_name_has_moved)
+{
+    ck_assert_int_eq(fetch("moved.test", LONG_WAIT_MS), ST_OK);
+
+    atomic_store(&resolves_to, DEAD_ADDRESS);
+    evict_cached_names();
+
+    /* The call would succeed if it used the open connection to the old address. */
+    ck_assert_int_eq(fetch("moved.test", LONG_WAIT_MS), ST_UNAVAILABLE);
 }
 END_TEST
 
@@ -182,31 +214,34 @@ END_TEST
 START_TEST(a_failed_call_causes_a_new_lookup)
 {
     uint64_t began = loop_now_ms();
-    atomic_store(&moved, true);
-    ck_assert_int_eq(fetch("pod.test", 30000), ST_UNAVAILABLE);
-    atomic_store(&moved, false);
-    while (fetch("pod.test", 30000)) {
+    atomic_store(&resolves_to, DEAD_ADDRESS);
+    ck_assert_int_eq(fetch("pod.test", LONG_WAIT_MS), ST_UNAVAILABLE);
+
+    atomic_store(&resolves_to, LIVE_ADDRESS);
+    while (fetch("pod.test", LONG_WAIT_MS) != ST_OK) {
         ck_assert_uint_lt(loop_now_ms(), began + 30000);
         (void)usleep(10000);
     }
 
     /* After a failure, a lookup is repeated at most once per second. */
-    int lookups = atomic_load(&lookup_count);
-    ck_assert_int_le(lookups, 2 + (int)((loop_now_ms() - began) / 1000));
+    const int needed_lookups = 2; /* One finds the dead address, and one the live address. */
+    int seconds = (int)((loop_now_ms() - began) / 1000);
+    ck_assert_int_le(atomic_load(&lookup_count), needed_lookups + seconds);
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_late_answer_is_kept,
-                                  a_call_that_waits_is_cancelled,
+    const TTest *const tests[] = {a_lookup_that_outlasts_its_call_is_cached_for_later_calls,
+                                  a_call_can_be_cancelled_during_its_lookup,
                                   an_unknown_name_is_looked_up_again,
-                                  the_second_address_answers,
-                                  unusual_host_names_work,
+                                  the_second_address_is_used_if_the_first_is_dead,
+                                  unusual_host_names_are_accepted,
                                   a_connection_is_not_reused_after_the_name_has_moved,
                                   a_failed_call_causes_a_new_lookup,
                                   NULL};
-    Suite *suite = suite_create("http names");
-    tcase_add_checked_fixture(suite_case(suite, "names", tests), setup, teardown);
+    Suite *suite = suite_create("common_http_names");
+    TCase *tcase = suite_case(suite, "names", tests);
+    tcase_add_checked_fixture(tcase, setup, teardown);
     return suite_run(suite);
 }

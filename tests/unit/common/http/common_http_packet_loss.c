@@ -33,41 +33,52 @@ bool http_congestion_awaits_ack(int fd UNUSED)
     return true;
 }
 
-/* Calls a listener that never responds, and expects the call to fail. */
-static void time_out(const char *method, bool awaits_lost_packets)
+/* Sends the call to a listener that never responds, and expects it to fail. */
+static void call_until_timeout(struct http_call_spec spec)
 {
     struct http_fetcher *fetcher = http_fetcher_new();
-    int frozen = listen_somewhere(&port);
-    const struct http_call_spec spec = {.method = method,
-                                        .url = url("/"),
-                                        .timeout_ms = 100,
-                                        .awaits_lost_packets = awaits_lost_packets};
+    int frozen_server = listen_somewhere(&port); /* url() uses this port. */
+    spec.url = url("/");
+    spec.timeout_ms = 100;
+
     ck_assert_int_ne(http_fetch(fetcher, &spec), ST_OK);
+
     http_fetcher_free(fetcher);
-    (void)close(frozen);
+    (void)close(frozen_server);
 }
 
-START_TEST(the_grace_begins_when_the_request_has_arrived)
+START_TEST(the_grace_period_begins_when_the_request_is_acknowledged)
 {
-    time_out("GET", true);
+    call_until_timeout((struct http_call_spec){.method = "GET", .awaits_lost_packets = true});
+
     ck_assert_uint_eq(polls_until_ack, 0);
-    ck_assert_uint_ge(loop_now_ms() - unacked_ms, HTTP_CONGESTION_GRACE_MS * 9 / 10);
+    uint64_t waited_since_ack_ms = loop_now_ms() - unacked_ms;
+    ck_assert_uint_ge(waited_since_ack_ms, HTTP_CONGESTION_GRACE_MS * 9 / 10);
 }
 END_TEST
 
-START_TEST(other_calls_do_not_wait_for_the_acknowledgement)
+START_TEST(a_delete_does_not_wait_for_the_acknowledgement)
 {
-    time_out("DELETE", true);
-    time_out("GET", false);
+    call_until_timeout((struct http_call_spec){.method = "DELETE", .awaits_lost_packets = true});
+
+    ck_assert_uint_gt(polls_until_ack, 0);
+}
+END_TEST
+
+START_TEST(an_ordinary_get_does_not_wait_for_the_acknowledgement)
+{
+    call_until_timeout((struct http_call_spec){.method = "GET", .awaits_lost_packets = false});
+
     ck_assert_uint_gt(polls_until_ack, 0);
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {the_grace_begins_when_the_request_has_arrived,
-                                  other_calls_do_not_wait_for_the_acknowledgement, NULL};
+    const TTest *const tests[] = {the_grace_period_begins_when_the_request_is_acknowledged,
+                                  a_delete_does_not_wait_for_the_acknowledgement,
+                                  an_ordinary_get_does_not_wait_for_the_acknowledgement, NULL};
     Suite *suite = suite_create("common_http_packet_loss");
-    (void)suite_case(suite, "timeouts", tests);
+    suite_case(suite, "timeouts", tests);
     return suite_run(suite);
 }

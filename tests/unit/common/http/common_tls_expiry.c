@@ -1,48 +1,91 @@
 /*
- * The warning about a certificate begins 14 days before its end, or in its last quarter.
+ * Tests when a server warns that its certificate, or that of its CA, is about to expire.
  *
- * The later of those two times applies. Each row has a certificate, and the end of its CA.
+ * The warning begins 14 days before the end, but only in the last quarter of the certificate's
+ * life. tls_expiry_announced() returns that end during the warning, and otherwise 0.
  */
+#include <stdbool.h>
 #include <time.h>
 
 #include "common/http/tls_expiry.h"
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 
 #define HOUR INT64_C(3600)
 #define DAY  (24 * HOUR)
 
-START_TEST(warnings_begin_in_time)
+START_TEST(there_is_no_warning_without_a_certificate)
 {
-    /* The times are relative to now. `announced` is 0 if there is no warning. */
-    static const struct {
-        int64_t start, end, ca_end, announced;
-    } cases[] = {
-        {-75 * DAY, 15 * DAY, 999 * DAY, 0},            /* 15 of 90 days are left. */
-        {-77 * DAY, 13 * DAY, 999 * DAY, 13 * DAY},     /* 13 of 90 days are left. */
-        {-107 * HOUR, 37 * HOUR, 999 * DAY, 0},         /* Over a quarter is left. */
-        {-109 * HOUR, 35 * HOUR, 999 * DAY, 35 * HOUR}, /* Under a quarter is left. */
-        {-DAY, 5 * DAY, 10 * DAY, 10 * DAY},            /* Only the CA's warning is due. */
-        {-91 * DAY, -DAY, 999 * DAY, -DAY},             /* It has expired. */
-    };
-
-    int64_t now = time(NULL);
     ck_assert_uint_eq(tls_expiry_announced(), 0);
+}
+END_TEST
 
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+START_TEST(the_warning_begins_in_time)
+{
+    /* The times are relative to now. */
+    static const struct {
+        const char *name;
+        int64_t start, end, ca_end;
+        bool warns;
+        int64_t announced_end;
+    } rows[] = {
+        {.name = "15 of 90 days are left",
+         .start = -75 * DAY,
+         .end = 15 * DAY,
+         .ca_end = 999 * DAY,
+         .warns = false},
+        {.name = "13 of 90 days are left",
+         .start = -77 * DAY,
+         .end = 13 * DAY,
+         .ca_end = 999 * DAY,
+         .warns = true,
+         .announced_end = 13 * DAY},
+        {.name = "just over a quarter of 6 days is left",
+         .start = -107 * HOUR,
+         .end = 37 * HOUR,
+         .ca_end = 999 * DAY,
+         .warns = false},
+        {.name = "just under a quarter of 6 days is left",
+         .start = -109 * HOUR,
+         .end = 35 * HOUR,
+         .ca_end = 999 * DAY,
+         .warns = true,
+         .announced_end = 35 * HOUR},
+        {.name = "only the CA's warning is due",
+         .start = -DAY,
+         .end = 5 * DAY,
+         .ca_end = 10 * DAY,
+         .warns = true,
+         .announced_end = 10 * DAY},
+        {.name = "the certificate has expired",
+         .start = -91 * DAY,
+         .end = -DAY,
+         .ca_end = 999 * DAY,
+         .warns = true,
+         .announced_end = -DAY},
+    };
+    const int64_t now = time(NULL);
+    const int64_t ca_start = 0; /* The CA dates from 1970. */
+
+    FOR_EACH (row, rows) {
         struct tls_expiry chain = {0};
-        tls_expiry_add(&chain, now + cases[i].start, now + cases[i].end);
-        tls_expiry_add(&chain, 0, now + cases[i].ca_end);
+        tls_expiry_add(&chain, now + row->start, now + row->end);
+        tls_expiry_add(&chain, ca_start, now + row->ca_end);
         tls_expiry_set(chain);
-        ck_assert_int_eq((int64_t)tls_expiry_announced(),
-                         cases[i].announced ? now + cases[i].announced : 0);
+
+        int64_t announced = (int64_t)tls_expiry_announced();
+        if (row->warns)
+            ck_row(announced == now + row->announced_end);
+        else
+            ck_row(announced == 0);
     }
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {warnings_begin_in_time, NULL};
-    Suite *suite = suite_create("tls_expiry");
+    const TTest *const tests[] = {there_is_no_warning_without_a_certificate,
+                                  the_warning_begins_in_time, NULL};
+    Suite *suite = suite_create("common_tls_expiry");
     suite_case(suite, "tls_expiry", tests);
     return suite_run(suite);
 }
