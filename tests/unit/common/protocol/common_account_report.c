@@ -1,4 +1,4 @@
-/* The description of an account is read as it was written. */
+/* Tests how the master's JSON report of an account's permissions is read and written. */
 #include <string.h>
 
 #include "common/base/buf.h"
@@ -14,25 +14,32 @@ START_TEST(a_report_survives_a_round_trip)
         "\"name\":\"app\",\"prefixes\":[{\"prefix\":\"/a%20b/\",\"list\":true,\"download\":true,"
         "\"write\":false,\"settings\":false}]}\n";
     SCOPED_JSON *json = json_parse(text, strlen(text), NULL);
-    SCOPED_BUF out = BUF_INIT;
+
     struct account_report report;
-
     ck_assert(account_report_read(&report, json));
-    ck_assert(report.has_s3 && report.prefix_count == 1 && report.prefixes[0].list);
+    ck_assert(report.has_s3);
+    ck_assert_uint_eq(report.prefix_count, 1);
+    ck_assert(report.prefixes[0].list);
 
+    SCOPED_BUF out = BUF_INIT;
     account_report_write(&out, &report);
     ck_assert_str_eq(buf_text(&out), text);
     wire_memory_free(&report.memory);
 }
 END_TEST
 
+/* An older release sends none of the members "settings", "keys", "s3" and "name". */
 START_TEST(an_admin_of_an_older_release_may_change_settings)
 {
     const char *text = "{\"prefix\":\"/\",\"list\":true,\"admin\":true}";
     SCOPED_JSON *json = json_parse(text, strlen(text), NULL);
     struct account_report report;
     ck_assert(account_report_read(&report, json));
-    ck_assert(report.may.settings && !report.has_keys && !report.has_s3 && !report.has_name);
+
+    ck_assert(report.may.settings);
+    ck_assert(!report.has_keys);
+    ck_assert(!report.has_s3);
+    ck_assert(!report.has_name);
     ck_assert_str_eq(report.s3, "");
     wire_memory_free(&report.memory);
 }
@@ -42,7 +49,10 @@ START_TEST(a_missing_response_grants_no_permission)
 {
     struct account_report report;
     ck_assert(account_report_read(&report, NULL));
-    ck_assert(!report.admin && !report.may.settings && !report.prefix_count);
+
+    ck_assert(!report.admin);
+    ck_assert(!report.may.settings);
+    ck_assert_uint_eq(report.prefix_count, 0);
     wire_memory_free(&report.memory);
 }
 END_TEST
@@ -52,7 +62,7 @@ int main(void)
     const TTest *const tests[] = {a_report_survives_a_round_trip,
                                   an_admin_of_an_older_release_may_change_settings,
                                   a_missing_response_grants_no_permission, NULL};
-    Suite *suite = suite_create("account_report");
+    Suite *suite = suite_create("common_account_report");
     suite_case(suite, "account_report", tests);
     return suite_run(suite);
 }

@@ -10,75 +10,146 @@
 #include <stdio.h>
 
 #include "common/format/objects/meta.h"
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 
+#define FILES_MD5 MD5_OF_EMPTY
 #define OTHER_MD5 "0123456789abcdef0123456789abcdef"
+#define NO_MD5    ""
 
-/* The files always have MD5_OF_EMPTY, the size 5 and the time 1000. Apart from `file_generation`, a
- * row describes the key in the index, and `meta` is {size, time, headers}. */
-START_TEST(only_the_current_object_matches)
+enum { FILES_SIZE = 5, FILES_TIME_MS = 1000 };
+
+/* The index's metadata, compared with that of the arriving files. */
+static const struct meta same_meta = {
+    .stored_size = FILES_SIZE, .time_ms = FILES_TIME_MS, .headers = ""};
+static const struct meta later_meta = {
+    .stored_size = FILES_SIZE, .time_ms = FILES_TIME_MS + 1, .headers = ""};
+static const struct meta larger_meta = {
+    .stored_size = FILES_SIZE + 1, .time_ms = FILES_TIME_MS, .headers = ""};
+static const struct meta *const no_meta = NULL;
+
+static struct arrival files_of_generation(uint64_t generation)
 {
-    static const struct meta same = {5, 1000, ""}, later = {5, 1001, ""}, longer = {6, 1000, ""};
-    static const struct {
-        uint64_t file_generation, generation;
-        const char *md5;
-        const struct meta *meta;
-        enum key_state state;
-        bool matches;
-    } cases[] = {
-        /* If the index has an MD5, the generation and the MD5 decide. */
-        {0, 0, MD5_OF_EMPTY, NULL, KEY_LIVE, true},
-        {0, 0, MD5_OF_EMPTY, &later, KEY_LIVE, true}, /* A copy of the disk has lost the times. */
-        {7, 7, MD5_OF_EMPTY, &same, KEY_UNLINKED, true},
-        {0, 7, MD5_OF_EMPTY, &same, KEY_LIVE, false},
-        {0, 0, OTHER_MD5, &same, KEY_LIVE, false},
-        /* A key in these states has no object. */
-        {0, 0, "", &same, KEY_ABSENT, false},
-        {0, 0, "", &same, KEY_PENDING, false},
-        {0, 0, "", &same, KEY_DELETED, false},
-        /* Generation 0 is reused after a deletion, so without an MD5 the time must match. */
-        {0, 0, "", &same, KEY_LIVE, true},
-        {0, 0, "", &later, KEY_LIVE, false},
-        {0, 0, "", NULL, KEY_LIVE, false},
-        /* Any other generation is enough, unless the size differs. */
-        {7, 7, "", NULL, KEY_LIVE, true},
-        {7, 7, "", &longer, KEY_LIVE, false},
-    };
+    return (struct arrival){
+        .generation = generation, .md5 = FILES_MD5, .size = FILES_SIZE, .time_ms = FILES_TIME_MS};
+}
 
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        const struct arrival arrival = {.generation = cases[i].file_generation,
-                                        .md5 = MD5_OF_EMPTY,
-                                        .size = 5,
-                                        .time_ms = 1000};
-        struct record rec = {.state = cases[i].state, .generation = cases[i].generation};
-        (void)snprintf(rec.md5, sizeof rec.md5, "%s", cases[i].md5);
-        ck_assert_msg(arrival_matches(&arrival, &rec, cases[i].meta) == cases[i].matches,
-                      "case %zu", i);
+START_TEST(files_with_the_generation_and_md5_of_the_index_match)
+{
+    const struct arrival files = files_of_generation(0);
+    const struct record record = {.state = KEY_LIVE, .generation = 0, .md5 = FILES_MD5};
+
+    ck_assert(arrival_matches(&files, &record, no_meta));
+    /* The time does not count, because a copy of the disk may have lost the times. */
+    ck_assert(arrival_matches(&files, &record, &later_meta));
+}
+END_TEST
+
+/* An unlinked key is hidden, but its object is kept. */
+START_TEST(the_files_of_an_unlinked_key_match)
+{
+    const struct arrival files = files_of_generation(7);
+    const struct record record = {.state = KEY_UNLINKED, .generation = 7, .md5 = FILES_MD5};
+
+    ck_assert(arrival_matches(&files, &record, &same_meta));
+}
+END_TEST
+
+START_TEST(files_of_another_generation_do_not_match)
+{
+    const struct arrival files = files_of_generation(0);
+    const struct record record = {.state = KEY_LIVE, .generation = 7, .md5 = FILES_MD5};
+
+    ck_assert(!arrival_matches(&files, &record, &same_meta));
+}
+END_TEST
+
+START_TEST(files_with_another_md5_do_not_match)
+{
+    const struct arrival files = files_of_generation(0);
+    const struct record record = {.state = KEY_LIVE, .generation = 0, .md5 = OTHER_MD5};
+
+    ck_assert(!arrival_matches(&files, &record, &same_meta));
+}
+END_TEST
+
+START_TEST(no_files_match_a_key_without_an_object)
+{
+    static const enum key_state states[] = {KEY_ABSENT, KEY_PENDING, KEY_DELETED};
+    const struct arrival files = files_of_generation(0);
+
+    FOR_EACH (state, states) {
+        const struct record record = {.state = *state, .generation = 0, .md5 = NO_MD5};
+        ck_assert_msg(!arrival_matches(&files, &record, &same_meta), "state %d", (int)*state);
     }
 }
 END_TEST
 
-/* In `files`, bit 0 is a replica and bit N is fragment N. The code is {data, parity}, or {0, 0} for
- * replicas. */
-START_TEST(files_must_fit_the_code)
+/* Generation 0 is reused after a deletion, so it does not identify an object. */
+START_TEST(without_an_md5_generation_0_needs_the_same_time)
 {
-    static const struct {
-        uint64_t files;
-        struct code code;
-        bool is_valid;
-    } cases[] = {{1, {0, 0}, true},      {0, {0, 0}, false},         {3, {0, 0}, false},
-                 {0xe, {2, 1}, true},    {1, {2, 1}, false},         {0x10, {2, 1}, false},
-                 {0x1000, {8, 4}, true}, {UINT64_MAX, {8, 4}, false}};
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++) {
-        const struct arrival arrival = {.code = cases[i].code, .files = cases[i].files};
-        ck_assert_msg(arrival_is_valid(&arrival) == cases[i].is_valid, "case %zu", i);
-    }
+    const struct arrival files = files_of_generation(0);
+    const struct record record = {.state = KEY_LIVE, .generation = 0, .md5 = NO_MD5};
+
+    ck_assert(arrival_matches(&files, &record, &same_meta));
+    ck_assert(!arrival_matches(&files, &record, &later_meta));
+    ck_assert(!arrival_matches(&files, &record, no_meta));
+}
+END_TEST
+
+START_TEST(without_an_md5_a_later_generation_matches_unless_the_size_differs)
+{
+    const struct arrival files = files_of_generation(7);
+    const struct record record = {.state = KEY_LIVE, .generation = 7, .md5 = NO_MD5};
+
+    ck_assert(arrival_matches(&files, &record, no_meta));
+    ck_assert(!arrival_matches(&files, &record, &larger_meta));
+}
+END_TEST
+
+/* An arrival lists its files as a set of these bits. Fragments count from 1. */
+#define REPLICA          UINT64_C(1)
+#define FRAGMENT(number) (UINT64_C(1) << (number))
+
+static bool is_valid(struct code code, uint64_t files)
+{
+    const struct arrival arrival = {.code = code, .files = files};
+    return arrival_is_valid(&arrival);
+}
+
+START_TEST(an_arrival_without_an_erasure_code_must_be_one_replica)
+{
+    const uint64_t no_files = 0;
+    ck_assert(is_valid(NO_CODE, REPLICA));
+    ck_assert(!is_valid(NO_CODE, no_files));
+    ck_assert(!is_valid(NO_CODE, REPLICA | FRAGMENT(1)));
+}
+END_TEST
+
+START_TEST(an_arrival_with_an_erasure_code_may_have_only_its_fragments)
+{
+    const struct code three_fragments = {.data = 2, .parity = 1};
+    ck_assert(is_valid(three_fragments, FRAGMENT(1) | FRAGMENT(2) | FRAGMENT(3)));
+    ck_assert(!is_valid(three_fragments, REPLICA));
+    ck_assert(!is_valid(three_fragments, FRAGMENT(4)));
+
+    const struct code twelve_fragments = {.data = 8, .parity = 4};
+    ck_assert(is_valid(twelve_fragments, FRAGMENT(12)));
+    ck_assert(!is_valid(twelve_fragments, UINT64_MAX));
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {only_the_current_object_matches, files_must_fit_the_code, NULL};
+    const TTest *const tests[] = {files_with_the_generation_and_md5_of_the_index_match,
+                                  the_files_of_an_unlinked_key_match,
+                                  files_of_another_generation_do_not_match,
+                                  files_with_another_md5_do_not_match,
+                                  no_files_match_a_key_without_an_object,
+                                  without_an_md5_generation_0_needs_the_same_time,
+                                  without_an_md5_a_later_generation_matches_unless_the_size_differs,
+                                  an_arrival_without_an_erasure_code_must_be_one_replica,
+                                  an_arrival_with_an_erasure_code_may_have_only_its_fragments,
+                                  NULL};
     Suite *suite = suite_create("common_arrival");
     suite_case(suite, "rules", tests);
     return suite_run(suite);

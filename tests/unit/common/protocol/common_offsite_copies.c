@@ -1,14 +1,19 @@
-/* An offsite copy is overdue once it has missed its schedule, and only a success changes that. */
+/*
+ * Tests the master's list of offsite copies, and when a copy in it counts as overdue or failing.
+ *
+ * An offsite copy is a backup of the store that reports its runs to the master. Times are in
+ * seconds.
+ */
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/protocol/offsite_copies.h"
 #include "tests/unit/rows.h"
 
-enum { HOUR = 3600, NOW = 1000 * HOUR };
+enum { HOUR = 3600, NOW = 1000 * HOUR, LONG_AGO = 1, NEVER = 0 };
 
 /* The limit is 30 hours. A continuous copy reports every hour, and its limit is 3 hours after its
- * first success. Times are in seconds, and a `last_success` of 0 means never. */
-START_TEST(each_schedule_has_its_limit)
+ * first success. */
+START_TEST(a_copy_is_overdue_after_the_limit_of_its_schedule)
 {
     static const struct {
         const char *name;
@@ -16,14 +21,46 @@ START_TEST(each_schedule_has_its_limit)
         int registered, last_success;
         bool overdue;
     } rows[] = {
-        {"a slow night", OFFSITE_NIGHTLY, 1, NOW - 30 * HOUR, false},
-        {"a missed night", OFFSITE_NIGHTLY, 1, NOW - 30 * HOUR - 1, true},
-        {"two missed reports", OFFSITE_CONTINUOUS, 1, NOW - 3 * HOUR, false},
-        {"three missed reports", OFFSITE_CONTINUOUS, 1, NOW - 3 * HOUR - 1, true},
-        {"a long first copy", OFFSITE_CONTINUOUS, NOW - 20 * HOUR, 0, false},
-        {"no first copy", OFFSITE_CONTINUOUS, NOW - 31 * HOUR, 0, true},
-        {"clocks that differ", OFFSITE_NIGHTLY, 1, NOW + 60, false},
-        {"a wrong clock", OFFSITE_NIGHTLY, 1, 2 * NOW, true},
+        {.name = "a slow night",
+         .schedule = OFFSITE_NIGHTLY,
+         .registered = LONG_AGO,
+         .last_success = NOW - 30 * HOUR,
+         .overdue = false},
+        {.name = "a missed night",
+         .schedule = OFFSITE_NIGHTLY,
+         .registered = LONG_AGO,
+         .last_success = NOW - 30 * HOUR - 1,
+         .overdue = true},
+        {.name = "two missed reports",
+         .schedule = OFFSITE_CONTINUOUS,
+         .registered = LONG_AGO,
+         .last_success = NOW - 3 * HOUR,
+         .overdue = false},
+        {.name = "three missed reports",
+         .schedule = OFFSITE_CONTINUOUS,
+         .registered = LONG_AGO,
+         .last_success = NOW - 3 * HOUR - 1,
+         .overdue = true},
+        {.name = "a long first copy",
+         .schedule = OFFSITE_CONTINUOUS,
+         .registered = NOW - 20 * HOUR,
+         .last_success = NEVER,
+         .overdue = false},
+        {.name = "no first copy",
+         .schedule = OFFSITE_CONTINUOUS,
+         .registered = NOW - 31 * HOUR,
+         .last_success = NEVER,
+         .overdue = true},
+        {.name = "a success a minute in the future",
+         .schedule = OFFSITE_NIGHTLY,
+         .registered = LONG_AGO,
+         .last_success = NOW + 60,
+         .overdue = false},
+        {.name = "a success far in the future",
+         .schedule = OFFSITE_NIGHTLY,
+         .registered = LONG_AGO,
+         .last_success = 2 * NOW,
+         .overdue = true},
     };
 
     FOR_EACH (row, rows) {
@@ -37,30 +74,44 @@ START_TEST(each_schedule_has_its_limit)
 }
 END_TEST
 
+static const struct offsite_copies two_overdue_copies = {
+    .count = 2, .list = {{.name = "old", .last_success = 5}, {.name = "never", .registered = 5}}};
+
 START_TEST(registering_again_does_not_end_a_warning)
 {
-    struct offsite_copies copies = {
-        2, {{.name = "old", .last_success = 5}, {.name = "never", .registered = 5}}};
+    struct offsite_copies copies = two_overdue_copies;
+    const struct offsite_copy old_again = {.name = "old", .registered = NOW};
+    const struct offsite_copy never_again = {.name = "never", .registered = NOW};
 
-    ck_assert(
-        offsite_copies_put(&copies, &(struct offsite_copy){.name = "old", .registered = NOW}));
-    ck_assert(
-        offsite_copies_put(&copies, &(struct offsite_copy){.name = "never", .registered = NOW}));
+    ck_assert(offsite_copies_put(&copies, &old_again));
+    ck_assert(offsite_copies_put(&copies, &never_again));
     offsite_copies_assess(&copies, NOW);
-    ck_assert(copies.count == 2 && copies.list[0].overdue && copies.list[1].overdue);
+
+    ck_assert_uint_eq(copies.count, 2);
+    ck_assert(copies.list[0].overdue);
+    ck_assert(copies.list[1].overdue);
     ck_assert_uint_eq(copies.list[0].last_success, 5);
+}
+END_TEST
+
+START_TEST(removing_a_copy_keeps_the_others)
+{
+    struct offsite_copies copies = two_overdue_copies;
 
     offsite_copies_remove(&copies, "old");
+
     ck_assert_uint_eq(copies.count, 1);
     ck_assert_str_eq(copies.list[0].name, "never");
 }
 END_TEST
 
+/* Each shard has its own list, and the lists are merged. */
 START_TEST(a_failure_counts_unless_a_shard_knows_a_later_success)
 {
-    struct offsite_copies merged = {1, {{.name = "usb", .last_success = 5}}};
-    const struct offsite_copies failed = {1, {{.name = "usb", .last_success = 5, .failing = true}}};
-    const struct offsite_copies later = {1, {{.name = "usb", .last_success = 6}}};
+    struct offsite_copies merged = {.count = 1, .list = {{.name = "usb", .last_success = 5}}};
+    const struct offsite_copies failed = {
+        .count = 1, .list = {{.name = "usb", .last_success = 5, .failing = true}}};
+    const struct offsite_copies later = {.count = 1, .list = {{.name = "usb", .last_success = 6}}};
 
     offsite_copies_merge(&merged, &failed);
     ck_assert(merged.list[0].failing);
@@ -89,11 +140,13 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {each_schedule_has_its_limit,
+    const TTest *const tests[] = {a_copy_is_overdue_after_the_limit_of_its_schedule,
                                   registering_again_does_not_end_a_warning,
+                                  removing_a_copy_keeps_the_others,
                                   a_failure_counts_unless_a_shard_knows_a_later_success,
-                                  the_reader_skips_invalid_names_and_surplus_copies, NULL};
-    Suite *suite = suite_create("offsite_copies");
+                                  the_reader_skips_invalid_names_and_surplus_copies,
+                                  NULL};
+    Suite *suite = suite_create("common_offsite_copies");
     suite_case(suite, "offsite_copies", tests);
     return suite_run(suite);
 }

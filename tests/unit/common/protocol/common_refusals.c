@@ -1,6 +1,13 @@
-/* A refusal is recognized by its code, or by the words of an older release. */
+/*
+ * Tests how a client recognizes why the master has refused a request.
+ *
+ * refusal_matches() takes the refusal to look for, the response's error code, and its body. An
+ * older release sends no code, so the words of the body count instead.
+ */
 #include "common/protocol/refusals.h"
 #include "tests/unit/suite.h"
+
+static const char *const no_code = NULL;
 
 START_TEST(the_codes_are_those_of_earlier_releases)
 {
@@ -19,17 +26,17 @@ START_TEST(the_body_counts_only_without_a_code)
 {
     const char *body = "the write would exceed the quota\n";
     ck_assert(refusal_matches(REFUSAL_QUOTA, "QuotaExceeded", ""));
-    ck_assert(refusal_matches(REFUSAL_QUOTA, NULL, body));
+    ck_assert(refusal_matches(REFUSAL_QUOTA, no_code, body));
     ck_assert(!refusal_matches(REFUSAL_QUOTA, "Other", body));
-    ck_assert(!refusal_matches(REFUSAL_PROTECTED, NULL, body));
-    ck_assert(!refusal_matches(REFUSAL_DENIED_BY_BUCKET, NULL, body));
+    ck_assert(!refusal_matches(REFUSAL_PROTECTED, no_code, body));
+    ck_assert(!refusal_matches(REFUSAL_DENIED_BY_BUCKET, no_code, body));
 }
 END_TEST
 
 START_TEST(an_unknown_member_is_recognized_with_and_without_a_code)
 {
     const char *body = "the request has an unknown member; see larder-api(7)\n";
-    ck_assert(refusal_matches(REFUSAL_UNKNOWN_MEMBER, NULL, body));
+    ck_assert(refusal_matches(REFUSAL_UNKNOWN_MEMBER, no_code, body));
     ck_assert(refusal_matches(REFUSAL_UNKNOWN_MEMBER, "Other", body));
     ck_assert(!refusal_matches(REFUSAL_UNKNOWN_MEMBER, "Other", "bad request\n"));
 }
@@ -40,7 +47,7 @@ int main(void)
     const TTest *const tests[] = {the_codes_are_those_of_earlier_releases,
                                   the_body_counts_only_without_a_code,
                                   an_unknown_member_is_recognized_with_and_without_a_code, NULL};
-    Suite *suite = suite_create("refusals");
+    Suite *suite = suite_create("common_refusals");
     suite_case(suite, "refusals", tests);
     return suite_run(suite);
 }

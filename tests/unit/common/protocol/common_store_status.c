@@ -1,4 +1,4 @@
-/* The master's status is read and written without a change. */
+/* Tests how the master's JSON report of the store's status is read and written. */
 #include <string.h>
 
 #include "common/base/buf.h"
@@ -76,56 +76,130 @@ static void parse(struct store_status *status, const char *text)
 START_TEST(a_status_survives_a_round_trip)
 {
     SCOPED_STATUS status = {0};
-    SCOPED_BUF out = BUF_INIT;
     parse(&status, full);
-
-    ck_assert_int_eq(status.problems.list[0].refuses, HEALTH_SOME_READS);
-    ck_assert_ptr_eq(problems_find(&status.problems, PROBLEM_CODE_MASTER_SICK),
-                     status.problems.list);
-
-    /* The second problem, "y", has no advice, and the first problem, "x y", already quotes it. */
-    ck_assert(!problems_is_repetition(&status.problems, 0));
-    ck_assert(problems_is_repetition(&status.problems, 1));
-
-    ck_assert(status.availability.is_cluster && !store_status_is_leader(&status));
-    ck_assert_int_eq(status.availability.machines[0].master, MASTER_LEADER);
-    ck_assert_int_eq(status.shards[0].state, SHARD_IS_LEAVING);
-    ck_assert_int_eq(status.shards[1].state, SHARD_IS_OTHER); /* "asleep" is no known state. */
-    ck_assert_uint_eq(status_code_set(&status.erasure.stored_codes),
-                      code_set_of((struct code){4, 2}));
-    ck_assert_str_eq(status.cluster.member_addresses.list[0], "a:1");
-    ck_assert_int_eq(status_member_role(&status.cluster, "a:1"), CLUSTER_ROLE_LEADER);
-    ck_assert_int_eq(status_member_role(&status.cluster, "z:1"), CLUSTER_ROLE_OTHER);
-
-    /* The status is written back byte for byte. The reader does not keep the JSON of the
-     * cluster's members, so the test supplies it. */
+    /* The reader does not keep the JSON of the cluster's members, so the test supplies it. */
     status.cluster.members_json = MEMBERS;
+
+    SCOPED_BUF out = BUF_INIT;
     store_status_write(&status, &out);
+
     ck_assert_str_eq(buf_text(&out), full);
 }
 END_TEST
 
-START_TEST(missing_and_unknown_members_have_fallbacks)
+START_TEST(a_problem_is_found_by_its_code)
 {
     SCOPED_STATUS status = {0};
-    parse(&status, "{\"problems\":[{\"problem\":\"p\",\"advice\":\"Use --lost\","
-                   "\"refuses\":\"deletes\",\"code\":\"new\"}],\"room\":{\"total\":5}}");
-    const struct status_problem *problem = status.problems.list;
-    ck_assert(problem->suggests_lost && !problem->code && problem->refuses == HEALTH_ALL);
+    parse(&status, full);
+
+    ck_assert_ptr_eq(problems_find(&status.problems, PROBLEM_CODE_MASTER_SICK),
+                     &status.problems.list[0]);
+}
+END_TEST
+
+/* The second problem, "y", has no advice, and the first problem, "x y", already quotes it. */
+START_TEST(a_problem_that_another_problem_quotes_is_a_repetition)
+{
+    SCOPED_STATUS status = {0};
+    parse(&status, full);
+
+    ck_assert(!problems_is_repetition(&status.problems, 0));
+    ck_assert(problems_is_repetition(&status.problems, 1));
+}
+END_TEST
+
+START_TEST(words_are_read_as_their_constants)
+{
+    SCOPED_STATUS status = {0};
+    parse(&status, full);
+
+    ck_assert_int_eq(status.problems.list[0].refuses, HEALTH_SOME_READS);
+    ck_assert(status.availability.is_cluster);
+    ck_assert_int_eq(status.availability.machines[0].master, MASTER_LEADER);
+    ck_assert_int_eq(status.shards[0].state, SHARD_IS_LEAVING);
+    ck_assert_int_eq(status.shards[1].state, SHARD_IS_OTHER); /* "asleep" is no known state. */
+}
+END_TEST
+
+START_TEST(an_impossible_erasure_code_is_skipped)
+{
+    SCOPED_STATUS status = {0};
+    parse(&status, full); /* Its stored codes are 4+2 and 99+9. */
+
+    const struct code valid = {.data = 4, .parity = 2};
+    ck_assert_uint_eq(status_code_set(&status.erasure.stored_codes), code_set_of(valid));
+}
+END_TEST
+
+START_TEST(the_roles_in_the_cluster_are_read)
+{
+    SCOPED_STATUS status = {0};
+    parse(&status, full);
+
+    /* The master that has sent the status calls itself a follower. */
+    ck_assert(!store_status_is_leader(&status));
+
+    /* The list of members is read separately. There, "writer" means the leader. */
+    ck_assert_str_eq(status.cluster.member_addresses.list[0], "a:1");
+    ck_assert_int_eq(status_member_role(&status.cluster, "a:1"), CLUSTER_ROLE_LEADER);
+    ck_assert_int_eq(status_member_role(&status.cluster, "z:1"), CLUSTER_ROLE_OTHER);
+}
+END_TEST
+
+/* This status lacks most members, and its problem has words that this release does not know. */
+static const char sparse[] = "{\"problems\":[{\"problem\":\"p\",\"advice\":\"Use --lost\","
+                             "\"refuses\":\"deletes\",\"code\":\"new\"}],\"room\":{\"total\":5}}";
+
+START_TEST(a_problem_of_another_release_gets_fallbacks)
+{
+    SCOPED_STATUS status = {0};
+    parse(&status, sparse);
+
+    const struct status_problem *problem = &status.problems.list[0];
+    ck_assert(problem->suggests_lost); /* The advice mentions --lost. */
+    ck_assert(!problem->code);
+    ck_assert_int_eq(problem->refuses, HEALTH_ALL);
     ck_assert_str_eq(problem->refuses_text, "deletes");
-    ck_assert(status.has_room && !status.room.has_usable && !status.room.has_fits);
-    ck_assert(!status.has_survives && status.survives.disks == -1);
-    ck_assert(!status.has_census && !status_copies(&status.census, 0));
+}
+END_TEST
+
+START_TEST(missing_members_get_fallbacks)
+{
+    SCOPED_STATUS status = {0};
+    parse(&status, sparse);
+
+    ck_assert(status.has_room);
+    ck_assert(!status.room.has_usable);
+    ck_assert(!status.room.has_fits);
+
+    ck_assert(!status.has_survives);
+    ck_assert_int_eq(status.survives.disks, -1);
+
+    const size_t replicas = 0;
+    ck_assert(!status.has_census);
+    ck_assert_uint_eq(status_copies(&status.census, replicas), 0);
+
+    /* A master without a cluster counts as the leader. */
     ck_assert(store_status_is_leader(&status));
-    ck_assert(!*status.cluster.leader && !*status.erasure.warning && !*status.buckets.next);
+
+    ck_assert_str_eq(status.cluster.leader, "");
+    ck_assert_str_eq(status.erasure.warning, "");
+    ck_assert_str_eq(status.buckets.next, "");
 }
 END_TEST
 
 int main(void)
 {
     const TTest *const tests[] = {a_status_survives_a_round_trip,
-                                  missing_and_unknown_members_have_fallbacks, NULL};
-    Suite *suite = suite_create("store_status");
+                                  a_problem_is_found_by_its_code,
+                                  a_problem_that_another_problem_quotes_is_a_repetition,
+                                  words_are_read_as_their_constants,
+                                  an_impossible_erasure_code_is_skipped,
+                                  the_roles_in_the_cluster_are_read,
+                                  a_problem_of_another_release_gets_fallbacks,
+                                  missing_members_get_fallbacks,
+                                  NULL};
+    Suite *suite = suite_create("common_store_status");
     suite_case(suite, "store_status", tests);
     return suite_run(suite);
 }

@@ -1,4 +1,4 @@
-/* The count of a volume's keys is read as it was written. */
+/* Tests how the master's JSON report of the number of keys on a volume is read and written. */
 #include <string.h>
 
 #include "common/base/buf.h"
@@ -6,6 +6,7 @@
 #include "common/protocol/volume_keys.h"
 #include "tests/unit/suite.h"
 
+/* Returns what the text says, after checking that it is written back unchanged. */
 static struct volume_keys round_trip(const char *text)
 {
     SCOPED_JSON *json = json_parse(text, strlen(text), NULL);
@@ -20,24 +21,39 @@ START_TEST(a_count_survives_a_round_trip)
 {
     struct volume_keys count = round_trip("{\"keys\":5,\"remnants\":1,\"work\":2,\"draining\":true,"
                                           "\"last_readable\":3,\"last_unreadable\":4}\n");
-    ck_assert(count.keys == 5 && count.remnants == 1 && count.work == 2 && count.draining);
-    ck_assert(count.has_last && count.last_readable == 3 && count.last_unreadable == 4);
+
+    ck_assert_uint_eq(count.keys, 5);
+    ck_assert_uint_eq(count.remnants, 1);
+    ck_assert_uint_eq(count.work, 2);
+    ck_assert(count.draining);
+    ck_assert(count.has_last);
+    ck_assert_uint_eq(count.last_readable, 3);
+    ck_assert_uint_eq(count.last_unreadable, 4);
 }
 END_TEST
 
-START_TEST(a_missing_count_differs_from_zero)
+START_TEST(a_count_of_zero_is_known_but_missing_members_are_not)
 {
-    struct volume_keys old = round_trip("{\"keys\":0}\n");
-    ck_assert(old.is_known && !old.has_work && !old.has_last);
+    struct volume_keys count = round_trip("{\"keys\":0}\n");
+
+    ck_assert(count.is_known);
+    ck_assert(!count.has_work);
+    ck_assert(!count.has_last);
+}
+END_TEST
+
+START_TEST(the_count_is_unknown_without_a_response)
+{
     ck_assert(!volume_keys_read(NULL).is_known);
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_count_survives_a_round_trip, a_missing_count_differs_from_zero,
-                                  NULL};
-    Suite *suite = suite_create("volume_keys");
+    const TTest *const tests[] = {a_count_survives_a_round_trip,
+                                  a_count_of_zero_is_known_but_missing_members_are_not,
+                                  the_count_is_unknown_without_a_response, NULL};
+    Suite *suite = suite_create("common_volume_keys");
     suite_case(suite, "volume_keys", tests);
     return suite_run(suite);
 }

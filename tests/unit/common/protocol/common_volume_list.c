@@ -4,7 +4,7 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/protocol/volume_list.h"
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 
 /* The second volume has a state and a kind that this release does not know. */
 static const char current[] =
@@ -30,34 +30,56 @@ static bool read_text(struct volume_list *list, const char *text)
 START_TEST(a_list_survives_a_round_trip)
 {
     SCOPED_VOLUME_LIST list = {0};
-    SCOPED_BUF out = BUF_INIT;
     ck_assert(read_text(&list, current));
-    ck_assert(list.items[0].now.state == VOLUME_LOST && list.items[0].kind == VOLUME_LARDER);
-    ck_assert(list.items[1].now.state == VOLUME_UNRECOGNIZED);
-    ck_assert(list.items[1].has_check_age && list.items[1].check_age_ms == NEVER_CHECKED);
+
+    ck_assert_int_eq(list.items[0].now.state, VOLUME_LOST);
+    ck_assert_int_eq(list.items[0].kind, VOLUME_LARDER);
+    ck_assert_int_eq(list.items[1].now.state, VOLUME_UNRECOGNIZED);
+    ck_assert(list.items[1].has_check_age);
+    ck_assert(list.items[1].check_age_ms == NEVER_CHECKED);
+
+    SCOPED_BUF out = BUF_INIT;
     volume_list_json(&out, &list);
     ck_assert_str_eq(buf_text(&out), current);
 }
 END_TEST
 
-START_TEST(volumes_and_disks_are_found)
+START_TEST(a_volume_is_found_by_its_name_address_or_id)
 {
     SCOPED_VOLUME_LIST list = {0};
     ck_assert(read_text(&list, current));
-    ck_assert(volume_list_by_name(&list, "c:3") == &list.items[1]);
-    ck_assert(volume_list_by_address(&list, "B:2") == &list.items[0]);
-    ck_assert(volume_list_by_id(&list, "ab") == &list.items[0]);
-    ck_assert(!volume_list_by_name(&list, "b:2") && !volume_list_by_id(&list, ""));
-    ck_assert(volume_list_disk(list.items, "sv00") == &list.items[0].disks[1]);
-    ck_assert(!volume_list_disk(list.items, "sv01"));
 
-    /* If two volumes share an address, the volume that is not lost is preferred. */
-    list.items[1].address = "b:2";
-    ck_assert(volume_list_by_address(&list, "b:2") == &list.items[1]);
+    ck_assert_ptr_eq(volume_list_by_name(&list, "c:3"), &list.items[1]);
+    ck_assert_ptr_eq(volume_list_by_address(&list, "B:2"), &list.items[0]);
+    ck_assert_ptr_eq(volume_list_by_id(&list, "ab"), &list.items[0]);
+
+    ck_assert_ptr_null(volume_list_by_name(&list, "b:2")); /* This is only an address. */
+    ck_assert_ptr_null(volume_list_by_id(&list, ""));      /* The second volume has no ID. */
 }
 END_TEST
 
-START_TEST(an_exact_match_precedes_another_spelling)
+START_TEST(a_disk_is_found_by_its_name)
+{
+    SCOPED_VOLUME_LIST list = {0};
+    ck_assert(read_text(&list, current));
+    const struct listed_volume *volume = &list.items[0];
+
+    ck_assert_ptr_eq(volume_list_disk(volume, "sv00"), &volume->disks[1]);
+    ck_assert_ptr_null(volume_list_disk(volume, "sv01"));
+}
+END_TEST
+
+START_TEST(a_shared_address_finds_the_volume_that_is_not_lost)
+{
+    SCOPED_VOLUME_LIST list = {0};
+    ck_assert(read_text(&list, current));
+    list.items[1].address = "b:2"; /* The first volume, which is lost, has this address too. */
+
+    ck_assert_ptr_eq(volume_list_by_address(&list, "b:2"), &list.items[1]);
+}
+END_TEST
+
+START_TEST(an_exact_match_is_preferred_to_one_in_another_letter_case)
 {
     struct listed_volume items[] = {{.name = "A:1", .address = "B:2"},
                                     {.name = "a:1", .address = "b:2"}};
@@ -87,19 +109,36 @@ START_TEST(an_old_list_gets_the_fallbacks)
     const struct listed_volume *volume = list.items;
     ck_assert_str_eq(volume->address, "a:1");
     ck_assert_str_eq(volume->now.state_text, "");
-    ck_assert(volume->now.used == 4 && volume->now.usable == 5);
-    ck_assert(volume->disks[0].now.used == 0 && volume->disks[0].now.usable == 2);
-    ck_assert(!volume->has_check_age && !volume->has_unswept && !volume->now.has_downtime);
+    ck_assert_uint_eq(volume->now.used, 9 - 5);
+    ck_assert_uint_eq(volume->now.usable, 5);
+
+    /* The disk reports more free space than it has in total. */
+    ck_assert_uint_eq(volume->disks[0].now.used, 0);
+    ck_assert_uint_eq(volume->disks[0].now.usable, 2);
+
+    ck_assert(!volume->has_check_age);
+    ck_assert(!volume->has_unswept);
+    ck_assert(!volume->now.has_downtime);
 }
 END_TEST
 
-START_TEST(another_response_is_not_a_list)
+START_TEST(a_missing_response_is_refused_and_empties_the_list)
 {
     SCOPED_VOLUME_LIST list = {0};
     ck_assert(read_text(&list, current));
-    ck_assert(!volume_list_read(&list, NULL) && !list.count);
+
+    ck_assert(!volume_list_read(&list, NULL));
+    ck_assert_uint_eq(list.count, 0);
+}
+END_TEST
+
+START_TEST(the_volumes_must_be_an_array_which_may_be_empty)
+{
+    SCOPED_VOLUME_LIST list = {0};
     ck_assert(!read_text(&list, "{\"volumes\":3}"));
-    ck_assert(read_text(&list, "{\"volumes\":[]}") && !list.count);
+
+    ck_assert(read_text(&list, "{\"volumes\":[]}"));
+    ck_assert_uint_eq(list.count, 0);
 }
 END_TEST
 
@@ -114,11 +153,12 @@ END_TEST
 START_TEST(only_a_readable_larder_volume_can_scrub)
 {
     for (enum volume_state state = 0; state < VOLUME_STATE_COUNT; state++) {
-        struct listed_volume volume = {.kind = VOLUME_LARDER, .now.state = state};
-        ck_assert(volume_can_scrub(&volume) ==
-                  (state != VOLUME_DOWN && state != VOLUME_LOST && state != VOLUME_FOREIGN));
-        volume.kind = VOLUME_WEBDAV;
-        ck_assert(!volume_can_scrub(&volume));
+        const struct listed_volume larder = {.kind = VOLUME_LARDER, .now.state = state};
+        bool is_readable = state != VOLUME_DOWN && state != VOLUME_LOST && state != VOLUME_FOREIGN;
+        ck_assert(volume_can_scrub(&larder) == is_readable);
+
+        const struct listed_volume webdav = {.kind = VOLUME_WEBDAV, .now.state = state};
+        ck_assert(!volume_can_scrub(&webdav));
     }
 }
 END_TEST
@@ -142,13 +182,17 @@ START_TEST(each_state_has_its_traits)
         {"gone", volume_gone, "foreign lost"},
     };
 
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
+    FOR_EACH (row, rows) {
         SCOPED_BUF states = BUF_INIT;
-        for (enum volume_state state = 0; state < VOLUME_STATE_COUNT; state++)
-            if (rows[i].has(state))
-                buf_addf(&states, "%s%s", states.len ? " " : "",
-                         state == VOLUME_UNRECOGNIZED ? "?" : volume_state_text(state));
-        ck_assert_msg(!strcmp(buf_text(&states), rows[i].states), "%s: %s", rows[i].name,
+        for (enum volume_state state = 0; state < VOLUME_STATE_COUNT; state++) {
+            if (!row->has(state))
+                continue;
+            if (states.len > 0)
+                buf_addc(&states, ' ');
+            buf_adds(&states, state == VOLUME_UNRECOGNIZED ? "?" : volume_state_text(state));
+        }
+
+        ck_assert_msg(strcmp(buf_text(&states), row->states) == 0, "%s: %s", row->name,
                       buf_text(&states));
     }
 }
@@ -157,13 +201,16 @@ END_TEST
 int main(void)
 {
     const TTest *const tests[] = {a_list_survives_a_round_trip,
-                                  volumes_and_disks_are_found,
-                                  an_exact_match_precedes_another_spelling,
+                                  a_volume_is_found_by_its_name_address_or_id,
+                                  a_disk_is_found_by_its_name,
+                                  a_shared_address_finds_the_volume_that_is_not_lost,
+                                  an_exact_match_is_preferred_to_one_in_another_letter_case,
                                   an_old_list_gets_the_fallbacks,
-                                  another_response_is_not_a_list,
+                                  a_missing_response_is_refused_and_empties_the_list,
+                                  the_volumes_must_be_an_array_which_may_be_empty,
                                   each_state_has_its_own_text,
-                                  each_state_has_its_traits,
                                   only_a_readable_larder_volume_can_scrub,
+                                  each_state_has_its_traits,
                                   NULL};
     Suite *suite = suite_create("common_volume_list");
     suite_case(suite, "common_volume_list", tests);

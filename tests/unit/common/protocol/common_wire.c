@@ -1,5 +1,5 @@
 /*
- * One function both writes and reads a message.
+ * Tests wire.h, with which one function both writes and reads a JSON message.
  *
  * The message is a made-up shelf with one member of each kind. wire_shelf() reads or writes it,
  * depending on its `wire`.
@@ -35,11 +35,13 @@ static void wire_shelf(struct wire *wire, struct shelf *shelf)
     if (wire_nullable(wire, "tilt", &shelf->has_tilt))
         wire_int(wire, "tilt", &shelf->tilt);
     shelf->wood = wire_choice(wire, "wood", shelf->wood, woods);
+
     shelf->sizes =
         wire_open_list(wire, "sizes", shelf->sizes, &shelf->size_count, sizeof(uint64_t));
     for (size_t i = 0; i < shelf->size_count; i++)
         wire_uint(wire, NULL, &shelf->sizes[i]);
     wire_close(wire);
+
     shelf->jars = wire_open_map(wire, "jars", shelf->jars, &shelf->jar_count, sizeof *shelf->jars);
     for (size_t i = 0; i < shelf->jar_count; i++) {
         wire_open_entry(wire, &shelf->jars[i].label);
@@ -47,20 +49,25 @@ static void wire_shelf(struct wire *wire, struct shelf *shelf)
         wire_close(wire);
     }
     wire_close(wire);
-    wire_close(wire);
+
+    wire_close(wire); /* This closes the message itself. */
 }
 
 /* Reads `text` into a shelf, and checks what is written for that shelf. */
 static void check_rewritten(const char *text, const char *expected)
 {
     struct wire_memory memory = {.json = json_parse(text, strlen(text), NULL)};
+    ck_assert_ptr_nonnull(memory.json);
+    struct wire reader = wire_reader(memory.json, &memory);
     struct shelf shelf = {0};
-    SCOPED_BUF out = BUF_INIT;
-    struct wire reader = wire_reader(memory.json, &memory), writer = wire_writer(&out);
-    ck_assert(memory.json);
     wire_shelf(&reader, &shelf);
+
+    SCOPED_BUF out = BUF_INIT;
+    struct wire writer = wire_writer(&out);
     wire_shelf(&writer, &shelf);
-    ck_assert(!memory.failed && buf_ok(&out));
+
+    ck_assert(!memory.failed);
+    ck_assert(buf_ok(&out));
     ck_assert_str_eq(buf_text(&out), expected);
     wire_memory_free(&memory);
 }
@@ -86,15 +93,29 @@ START_TEST(missing_unknown_and_mistyped_members_are_empty)
 }
 END_TEST
 
-START_TEST(memory_keeps_copies_and_refuses_an_overflow)
+START_TEST(a_copied_text_is_independent_of_the_original)
 {
     struct wire_memory memory = {0};
     char text[] = "abc";
+
     const char *copy = wire_copy(&memory, text);
     text[0] = 'x';
+
     ck_assert_str_eq(copy, "abc");
     ck_assert(!memory.failed);
-    ck_assert(!wire_allocate(&memory, SIZE_MAX / 8, 16) && memory.failed);
+    wire_memory_free(&memory);
+}
+END_TEST
+
+START_TEST(an_allocation_whose_size_overflows_fails)
+{
+    struct wire_memory memory = {0};
+    const size_t count = SIZE_MAX / 8;
+    const size_t item_size = 16;
+
+    ck_assert_ptr_null(wire_allocate(&memory, count, item_size));
+
+    ck_assert(memory.failed);
     wire_memory_free(&memory);
 }
 END_TEST
@@ -103,8 +124,9 @@ int main(void)
 {
     const TTest *const tests[] = {a_message_survives_a_round_trip,
                                   missing_unknown_and_mistyped_members_are_empty,
-                                  memory_keeps_copies_and_refuses_an_overflow, NULL};
-    Suite *suite = suite_create("wire");
+                                  a_copied_text_is_independent_of_the_original,
+                                  an_allocation_whose_size_overflows_fails, NULL};
+    Suite *suite = suite_create("common_wire");
     suite_case(suite, "wire", tests);
     return suite_run(suite);
 }
