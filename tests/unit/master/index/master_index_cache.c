@@ -10,19 +10,20 @@
 
 #include "master/index/cache/record_cache.h"
 #include "master/index/index_object.h"
+#include "tests/unit/rows.h"
 
-enum { MANY = 3000 };
+enum { MANY = 3000, CACHE_BYTES = 4 << 20 };
 
 static void open_index(size_t record_cache_bytes)
 {
-    const struct index_options as = {.path = path, .record_cache_bytes = record_cache_bytes};
-    index_is_opened(&as);
+    const struct index_options options = {.path = path, .record_cache_bytes = record_cache_bytes};
+    index_is_opened(&options);
 }
 
 static void setup(void)
 {
     place_is_made();
-    open_index(4 << 20);
+    open_index(CACHE_BYTES);
 }
 
 /* --- Reading --- */
@@ -31,7 +32,8 @@ static struct buf text;
 static struct record_view view;
 static struct record_cache_ticket ticket;
 
-/* Reads a key as a GET does. Returns its location, or "". */
+/* Reads a key as a GET does, which caches its record. Returns its location, or "" if the key is
+ * missing. `ticket.found` then says whether the cache already had the record. */
 static const char *read_location(const char *name)
 {
     struct key key = key_of(name);
@@ -56,12 +58,19 @@ static const char *read_location(const char *name)
         ck_assert(ticket.found);                                                                   \
     } while (0)
 
+struct counters {
+    uint64_t hits, misses, keys;
+};
+
+static struct counters cache_counters(void)
+{
+    struct counters counters;
+    index_cache_counters(tested, &counters.hits, &counters.misses, &counters.keys);
+    return counters;
+}
+
 START_TEST(a_record_is_cached_until_it_changes)
 {
-    uint64_t hits;
-    uint64_t misses;
-    uint64_t keys;
-
     ck_miss("/a", "");
     ck_assert_int_eq(save("/a", "v:1", ""), ST_OK);
     ck_miss("/a", "v:1");
@@ -79,105 +88,141 @@ START_TEST(a_record_is_cached_until_it_changes)
     ck_miss("/a", "");
     ck_miss("/a", "");
 
-    index_cache_counters(tested, &hits, &misses, &keys);
-    ck_assert_uint_eq(hits, 3);
-    ck_assert_uint_eq(misses, 5);
-    ck_assert_uint_eq(keys, 0);
+    /* The counters agree with the reads above. */
+    struct counters counters = cache_counters();
+    ck_assert_uint_eq(counters.hits, 3);
+    ck_assert_uint_eq(counters.misses, 5);
+    ck_assert_uint_eq(counters.keys, 0);
 }
 END_TEST
 
 START_TEST(a_cache_size_of_0_disables_the_cache)
 {
-    uint64_t hits;
-    uint64_t misses;
-    uint64_t keys;
     close_index();
     open_index(0);
     ck_assert_int_eq(save("/a", "v:1", ""), ST_OK);
+
     ck_miss("/a", "v:1");
     ck_miss("/a", "v:1");
-    index_cache_counters(tested, &hits, &misses, &keys);
-    ck_assert_uint_eq(hits + misses + keys, 0);
+
+    struct counters counters = cache_counters();
+    ck_assert_uint_eq(counters.hits, 0);
+    ck_assert_uint_eq(counters.misses, 0);
+    ck_assert_uint_eq(counters.keys, 0);
 }
 END_TEST
 
-/* --- Metadata --- */
+/* --- Metadata, always of the key "/a" --- */
 
-/* Changes only the metadata of "/a". NULL removes it. */
+enum { OBJECT_SIZE = 7, OBJECT_TIME_MS = 9 };
+
+/* Changes only the metadata. NULL removes it. */
 static void save_headers(const char *headers)
 {
     const struct key key = key_of("/a");
-    const struct meta meta = {.stored_size = 7, .time_ms = 9, .headers = headers};
+    const struct meta meta = {
+        .stored_size = OBJECT_SIZE, .time_ms = OBJECT_TIME_MS, .headers = headers};
     struct commit commit;
     begin_change(&commit);
     index_change_meta(&commit.change, &key, &(struct record){0}, headers ? &meta : NULL);
     ck_assert_int_eq(commit_alone(&commit), ST_OK);
 }
 
-/* Reads "/a" twice, so that the second read can use the cache. Returns true if it could. */
-static bool expect_object(enum status st, const char *location, const char *headers)
+/* Reads the object, and checks the status and the location. Returns the metadata. */
+static struct meta read_object(enum status expected, const char *location)
 {
     const struct key key = key_of("/a");
     struct record rec;
+    struct meta meta = {0};
+    ck_assert_int_eq(index_get_object(tested, &key, &rec, &text, &meta), expected);
+    ck_assert_str_eq(rec.location_count ? rec.locations[0] : "", location);
+    record_free(&rec);
+    return meta;
+}
+
+/* The next three functions read twice, so that the second read can use the cache. */
+
+static void assert_object_is_missing(void)
+{
+    for (int round = 0; round < 2; round++)
+        (void)read_object(ST_NOT_FOUND, "");
+}
+
+static void assert_object_lacks_metadata(const char *location)
+{
+    for (int round = 0; round < 2; round++)
+        (void)read_object(ST_NO_METADATA, location);
+}
+
+/* Checks the object, and returns whether the second read got its metadata from the cache. */
+static bool reads_metadata_from_cache(const char *location, const char *headers)
+{
     struct meta meta;
     for (int round = 0; round < 2; round++) {
-        ck_assert_int_eq(index_get_object(tested, &key, &rec, &text, &meta), st);
-        ck_assert_str_eq(rec.location_count ? rec.locations[0] : "", location);
-        ck_assert(st ||
-                  (meta.stored_size == 7 && meta.time_ms == 9 && !strcmp(meta.headers, headers)));
-        record_free(&rec);
+        meta = read_object(ST_OK, location);
+        ck_assert_uint_eq(meta.stored_size, OBJECT_SIZE);
+        ck_assert_uint_eq(meta.time_ms, OBJECT_TIME_MS);
+        ck_assert(strcmp(meta.headers, headers) == 0);
     }
     /* The index's own text would start with the generation, the size and the time. */
-    return !st && meta.headers == buf_text(&text);
+    return meta.headers == buf_text(&text);
 }
 
 START_TEST(metadata_is_cached_until_it_or_its_record_changes)
 {
-    expect_object(ST_NOT_FOUND, "", NULL);
+    assert_object_is_missing();
     ck_assert_int_eq(save("/a", "v:1", ""), ST_OK);
-    expect_object(ST_NO_METADATA, "v:1", NULL);
+    assert_object_lacks_metadata("v:1");
 
     /* Metadata is cached with its record, and follows each change. */
     save_headers("a: 1\n");
-    ck_assert(expect_object(ST_OK, "v:1", "a: 1\n"));
+    ck_assert(reads_metadata_from_cache("v:1", "a: 1\n"));
     ck_hit("/a", "v:1");
-    ck_assert(expect_object(ST_OK, "v:1", "a: 1\n"));
+    ck_assert(reads_metadata_from_cache("v:1", "a: 1\n"));
     save_headers("");
-    ck_assert(expect_object(ST_OK, "v:1", ""));
+    ck_assert(reads_metadata_from_cache("v:1", ""));
 
     /* A change of the record never leaves outdated metadata in the cache. */
     ck_assert_int_eq(save("/a", "v:2", ""), ST_OK);
     ck_miss("/a", "v:2"); /* This caches the record without its metadata. */
-    ck_assert(expect_object(ST_OK, "v:2", ""));
+    ck_assert(reads_metadata_from_cache("v:2", ""));
 
     /* This record has an MD5, which makes it another version than the metadata describes. */
     ck_assert_int_eq(save("/a", "HASH00112233445566778899aabbccddeeffv:2", ""), ST_OK);
-    expect_object(ST_NO_METADATA, "v:2", NULL);
+    assert_object_lacks_metadata("v:2");
     ck_assert_int_eq(save("/a", "v:2", ""), ST_OK);
-    ck_assert(expect_object(ST_OK, "v:2", ""));
+    ck_assert(reads_metadata_from_cache("v:2", ""));
 
     /* Removed metadata and a removed record leave the cache. */
     save_headers(NULL);
-    expect_object(ST_NO_METADATA, "v:2", NULL);
+    assert_object_lacks_metadata("v:2");
     ck_assert_int_eq(save("/a", "", ""), ST_OK);
-    expect_object(ST_NOT_FOUND, "", NULL);
+    assert_object_is_missing();
 }
 END_TEST
 
-START_TEST(long_metadata_is_read_from_the_index)
+START_TEST(a_larger_cache_accepts_longer_metadata)
 {
-    static char headers[6000];
-    static const size_t cache_bytes[] = {0, 2 << 20, 64 << 20}, cached_up_to[] = {0, 400, 4000};
+    static const struct {
+        const char *name;
+        size_t cache_bytes, longest_cached;
+    } rows[] = {
+        {.name = "no cache", .cache_bytes = 0, .longest_cached = 0},
+        {.name = "a small cache", .cache_bytes = 2 << 20, .longest_cached = 400},
+        {.name = "a large cache", .cache_bytes = 64 << 20, .longest_cached = 4000},
+    };
     ck_assert_int_eq(save("/a", "v:1", ""), ST_OK);
 
-    /* The size of the cache determines how long cached metadata may be. */
-    for (size_t i = 0; i < 3; i++) {
+    FOR_EACH (row, rows) {
         close_index();
-        open_index(cache_bytes[i]);
-        memset(headers, 0, sizeof headers);
+        open_index(row->cache_bytes);
+        char headers[6000] = "";
         for (size_t len = 200; len < sizeof headers; len += 200) {
-            save_headers(memset(headers, 'x', len));
-            ck_assert(expect_object(ST_OK, "v:1", headers) == (len <= cached_up_to[i]));
+            memset(headers, 'x', len);
+            save_headers(headers);
+
+            bool is_cached = reads_metadata_from_cache("v:1", headers);
+            ck_row(is_cached == (len <= row->longest_cached));
         }
     }
 }
@@ -207,7 +252,7 @@ START_TEST(reopening_the_database_empties_the_cache)
     ck_hit("/a", "v:1");
     ck_hit("/b", "v:1");
 
-    limit_files(0);
+    limit_files(0);                                 /* This lifts the limit. */
     ck_assert_int_eq(save("/c", "v:1", ""), ST_OK); /* This write reopens the database. */
     ck_miss("/b", "v:1");
     (void)read_location("/a");
@@ -217,12 +262,13 @@ END_TEST
 
 /* --- At the start --- */
 
-/* The warm-up caches the result of this callback with each record. `dir` is an arbitrary
- * argument. */
-static uint64_t memo(void *arg, const struct key *key, const struct record_view *of)
+/* The warm-up is a thread that reads the index into the cache. With each record, it caches a number
+ * (the memo) that this callback computes. `dir` only shows that the argument is passed on. */
+static uint64_t key_length_as_memo(void *arg, const struct key *key,
+                                   const struct record_view *record)
 {
     ck_assert_ptr_eq(arg, dir);
-    ck_assert_uint_eq(of->location_count, 1);
+    ck_assert_uint_eq(record->location_count, 1);
     return key->len;
 }
 
@@ -238,17 +284,12 @@ static void save_many(void)
     ck_assert_int_eq(commit_alone(&commit), ST_OK);
 }
 
-/* Waits until the index knows this many keys. */
-static void wait_for_keys(uint64_t count)
+static void wait_for_cached_keys(uint64_t count)
 {
-    uint64_t hits;
-    uint64_t misses;
-    uint64_t keys = 0;
     uint64_t until = loop_now_ms() + WAIT_MS;
-    while (keys != count) {
+    while (cache_counters().keys != count) {
         ck_assert_uint_lt(loop_now_ms(), until);
         (void)nanosleep(&(struct timespec){.tv_nsec = 1000000}, NULL);
-        index_cache_counters(tested, &hits, &misses, &keys);
     }
 }
 
@@ -257,11 +298,11 @@ START_TEST(the_warm_up_caches_an_index_that_fits)
     char name[32];
     save_many();
     close_index();
-    open_index(4 << 20);
+    open_index(CACHE_BYTES);
 
     /* After the warm-up, every key is in the cache with its memo. */
-    index_warm(tested, memo, dir);
-    wait_for_keys(MANY);
+    index_warm(tested, key_length_as_memo, dir);
+    wait_for_cached_keys(MANY);
     for (int i = 0; i < MANY; i++) {
         (void)snprintf(name, sizeof name, "/key/%04d", i);
         ck_hit(name, "v:1");
@@ -281,9 +322,9 @@ START_TEST(the_warm_up_undoes_no_concurrent_change)
     char name[32];
     save_many();
     close_index();
-    open_index(4 << 20);
+    open_index(CACHE_BYTES);
 
-    index_warm(tested, memo, dir);
+    index_warm(tested, key_length_as_memo, dir);
     for (int i = 0; i < 200; i++) {
         (void)snprintf(name, sizeof name, "/key/%04d", i * 7919 % MANY);
         ck_assert_int_eq(save(name, "v:2", ""), ST_OK);
@@ -302,12 +343,13 @@ int main(void)
     const TTest *const tests[] = {a_record_is_cached_until_it_changes,
                                   a_cache_size_of_0_disables_the_cache,
                                   metadata_is_cached_until_it_or_its_record_changes,
-                                  long_metadata_is_read_from_the_index,
+                                  a_larger_cache_accepts_longer_metadata,
                                   reopening_the_database_empties_the_cache,
                                   the_warm_up_caches_an_index_that_fits,
                                   the_warm_up_undoes_no_concurrent_change,
                                   NULL};
     Suite *suite = suite_create("master_index_cache");
-    tcase_add_checked_fixture(suite_case(suite, "cache", tests), setup, place_is_removed);
+    TCase *tcase = suite_case(suite, "cache", tests);
+    tcase_add_checked_fixture(tcase, setup, place_is_removed);
     return suite_run(suite);
 }

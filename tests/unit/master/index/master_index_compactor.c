@@ -12,36 +12,67 @@
 
 enum { KEYS = 30000, BATCH = 500, KEPT_EVERY = 100 };
 
-/* Stores or removes the records in `bucket` whose numbers `every` divides or, if it is negative,
- * does not divide. */
-static void change_keys(const char *bucket, int every, bool present)
+/* These functions select keys by their number. */
+
+static bool all_keys(int number UNUSED)
+{
+    return true;
+}
+
+static bool every_second_key(int number)
+{
+    return number % 2 == 0;
+}
+
+static bool every_tenth_key(int number)
+{
+    return number % 10 == 0;
+}
+
+static bool all_but_the_kept_keys(int number)
+{
+    return number % KEPT_EVERY != 0;
+}
+
+static void set_records(const char *bucket, bool (*is_selected)(int number), const char *record)
 {
     for (int first = 0; first < KEYS; first += BATCH) {
         struct commit commit;
         begin_change(&commit);
         for (int i = first; i < first + BATCH; i++) {
+            unsigned scattered = (unsigned)i * 2654435761U; /* A multiplicative hash. */
             char key[64];
-            (void)snprintf(key, sizeof key, "/%s/%08x", bucket, (unsigned)i * 2654435761U);
-            if ((i % every == 0) == (every > 0))
-                add_record(&commit, key, present ? "v:1" : "", "");
+            (void)snprintf(key, sizeof key, "/%s/%08x", bucket, scattered);
+            if (is_selected(i))
+                add_record(&commit, key, record, "");
         }
         ck_assert_int_eq(commit_alone(&commit), ST_OK);
     }
+}
+
+static void store_keys(const char *bucket, bool (*is_selected)(int number))
+{
+    set_records(bucket, is_selected, "v:1");
+}
+
+static void delete_keys(const char *bucket, bool (*is_selected)(int number))
+{
+    set_records(bucket, is_selected, "");
 }
 
 /* With gaps this short between the kept keys, a scan cannot skip the deleted entries. */
 START_TEST(a_range_shrinks_after_mass_deletion)
 {
     index_is_opened(&(struct index_options){.path = path});
-    change_keys("gone", 1, true);
-    change_keys("kept", 1, true);
+    store_keys("gone", all_keys);
+    store_keys("kept", all_keys);
     ck_assert_int_eq(ldb_flush(tested->db), ST_OK);
-    uint64_t full = ldb_size(tested->db, "/gone/", "/gone0");
+    uint64_t full = ldb_size(tested->db, "/gone/", "/gone0"); /* '0' follows '/' in ASCII. */
 
     /* The range shrinks to a tenth once most of its keys are deleted. */
-    change_keys("gone", -KEPT_EVERY, false);
-    for (int waited = 0; ldb_size(tested->db, "/gone/", "/gone0") > full / 10; waited += 10) {
-        ck_assert_int_lt(waited, WAIT_MS);
+    delete_keys("gone", all_but_the_kept_keys);
+    for (int waited_ms = 0; ldb_size(tested->db, "/gone/", "/gone0") > full / 10; waited_ms += 10) {
+        ck_assert_int_lt(waited_ms, WAIT_MS);
         (void)nanosleep(&(struct timespec){.tv_nsec = 10000000}, NULL);
     }
 
@@ -58,14 +89,14 @@ END_TEST
 
 /* An upload of a new key removes its record, and then stores it. These changes fit into LevelDB's
  * log, so only the compactor could create a table. */
-START_TEST(uploads_and_few_deletions_cause_no_writes)
+START_TEST(uploads_and_few_deletions_cause_no_compaction)
 {
     index_is_opened(&(struct index_options){.path = path});
     struct index_snapshot *snapshot; /* It holds the compactor back until all has been written. */
     ck_assert_int_eq(index_snapshot_take(tested, &snapshot, &(uint64_t){0}), ST_OK);
-    change_keys("b", 2, false);
-    change_keys("b", 2, true);
-    change_keys("b", 10, false);
+    delete_keys("b", every_second_key);
+    store_keys("b", every_second_key);
+    delete_keys("b", every_tenth_key);
     index_snapshot_free(snapshot);
 
     /* The compactor gets time to act. The range from "!" to "0" covers the index's own entries and
@@ -77,10 +108,10 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const all[] = {a_range_shrinks_after_mass_deletion,
-                                uploads_and_few_deletions_cause_no_writes, NULL};
+    const TTest *const tests[] = {a_range_shrinks_after_mass_deletion,
+                                  uploads_and_few_deletions_cause_no_compaction, NULL};
     Suite *suite = suite_create("master_index_compactor");
-    TCase *tests = suite_case(suite, "compactor", all);
-    tcase_add_checked_fixture(tests, place_is_made, place_is_removed);
+    TCase *tcase = suite_case(suite, "compactor", tests);
+    tcase_add_checked_fixture(tcase, place_is_made, place_is_removed);
     return suite_run(suite);
 }

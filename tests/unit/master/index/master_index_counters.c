@@ -24,7 +24,8 @@ static uint64_t count_changes(void)
     return changes;
 }
 
-/* This replaces the C library's function. LevelDB calls it before readers can see a write. */
+/* This replaces the C library's function. LevelDB calls it before readers can see a write. If
+ * `samples_next_sync` is set, it records the counters of that moment. */
 // NOLINTNEXTLINE(readability-inconsistent-declaration-parameter-name)
 int fdatasync(int fd)
 {
@@ -39,14 +40,19 @@ START_TEST(a_change_is_counted_only_when_it_can_be_read)
 {
     index_is_opened(&(struct index_options){.path = path, .sync = true});
     ck_assert_int_eq(save("/first", "v:1", ""), ST_OK);
-    uint64_t before = count_changes(), version = index_version(tested);
+    uint64_t changes_before = count_changes();
+    uint64_t version_before = index_version(tested);
+
     samples_next_sync = true;
     ck_assert_int_eq(save("/second", "v:1", ""), ST_OK);
+
+    /* The sync has happened, and the counters had not risen at that moment. */
     ck_assert(!samples_next_sync);
-    ck_assert_uint_eq(changes_at_sync, before);
-    ck_assert_uint_eq(count_changes(), before + 1);
-    ck_assert_uint_eq(version_at_sync, version);
-    ck_assert_uint_gt(index_version(tested), version);
+    ck_assert_uint_eq(changes_at_sync, changes_before);
+    ck_assert_uint_eq(version_at_sync, version_before);
+
+    ck_assert_uint_eq(count_changes(), changes_before + 1);
+    ck_assert_uint_gt(index_version(tested), version_before);
 }
 END_TEST
 
@@ -76,7 +82,7 @@ static void ignore_applied(void *arg UNUSED, uint64_t sequence UNUSED)
 }
 
 /* Applies a log entry that sets `key`, as a follower does. */
-static void apply(const char *key, const char *value)
+static void apply_log_entry(const char *key, const char *value)
 {
     SCOPED_BUF ops = BUF_INIT;
     entry_add_op(&ops, "", key, strlen(key), value, strlen(value));
@@ -97,10 +103,10 @@ START_TEST(a_follower_counts_entries_and_checkpoints_but_no_offsite_report)
     index_is_opened(&(struct index_options){.path = path, .log = &follower});
     uint64_t version = index_version(tested);
 
-    apply(INDEX_OFFSITE, "{}");
+    apply_log_entry(INDEX_OFFSITE, "{}");
     ck_assert_uint_eq(index_version(tested), version);
 
-    apply("/first", "v:1");
+    apply_log_entry("/first", "v:1");
     ck_assert_uint_gt(index_version(tested), version);
 
     version = index_version(tested);
@@ -112,10 +118,11 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const all[] = {
+    const TTest *const tests[] = {
         a_change_is_counted_only_when_it_can_be_read, an_offsite_report_alone_keeps_the_version,
         a_follower_counts_entries_and_checkpoints_but_no_offsite_report, NULL};
     Suite *suite = suite_create("master_index_counters");
-    tcase_add_checked_fixture(suite_case(suite, "counters", all), place_is_made, place_is_removed);
+    TCase *tcase = suite_case(suite, "counters", tests);
+    tcase_add_checked_fixture(tcase, place_is_made, place_is_removed);
     return suite_run(suite);
 }

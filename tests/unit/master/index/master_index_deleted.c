@@ -13,18 +13,24 @@
 #include <time.h>
 
 #include "master/index/index_cursor.h"
+#include "tests/unit/rows.h"
 
 enum { DELETED = 200000, BATCH = 10000 };
 
+/* A scan that reads fewer bytes than this cannot have stepped over the deleted entries. */
+enum { QUICK_SCAN_BYTES = DELETED / 4 };
+
+enum operation { STORE, DELETE };
+
 /* Stores or deletes all keys under /gone/, and flushes them into a table. */
-static void write_all(struct ldb *db, bool present)
+static void write_all(struct ldb *db, enum operation operation)
 {
     struct ldb_batch *batch = ldb_batch_new();
     for (int i = 1; i <= DELETED; i++) {
         char key[32];
         size_t len = (size_t)snprintf(key, sizeof key, "/gone/%07d", i);
-        if (present)
-            ldb_batch_put(batch, key, len, "v:1", 3);
+        if (operation == STORE)
+            ldb_batch_put(batch, key, len, "v:1", strlen("v:1"));
         else
             ldb_batch_delete(batch, key, len);
         if (i % BATCH == 0) {
@@ -36,25 +42,29 @@ static void write_all(struct ldb *db, bool present)
     ldb_flush(db);
 }
 
-/* With this write buffer, the entries make one table and their deletions another. LevelDB sees no
- * reason to merge them. */
-static void open_with_deletions(bool has_key_after)
+/* Opens an index that has the key /before/1, then the deleted entries under /gone/, and then
+ * `last_key` unless that is NULL. */
+static void open_with_deletions(const char *last_key)
 {
-    struct ldb *db;
     index_is_opened(&(struct index_options){.path = path});
     ck_assert_int_eq(save("/before/1", "v:1", ""), ST_OK);
-    if (has_key_after)
-        ck_assert_int_eq(save("/last", "v:1", ""), ST_OK);
+    if (last_key)
+        ck_assert_int_eq(save(last_key, "v:1", ""), ST_OK);
     close_index();
-    ck_assert_int_eq(ldb_open(&db, path, &(struct ldb_options){.buffer_bytes = 64 << 20}, NULL),
-                     ST_OK);
-    write_all(db, true);
-    write_all(db, false);
+
+    /* With this write buffer, the entries make one table and their deletions another. LevelDB sees
+     * no reason to merge them. */
+    const struct ldb_options large_buffer = {.buffer_bytes = 64 << 20};
+    struct ldb *db;
+    ck_assert_int_eq(ldb_open(&db, path, &large_buffer, NULL), ST_OK);
+    write_all(db, STORE);
+    write_all(db, DELETE);
     ldb_close(db);
+
     index_is_opened(&(struct index_options){.path = path, .sync = true});
 }
 
-static unsigned count(const char *prefix)
+static unsigned count_keys(const char *prefix)
 {
     struct index_cursor cursor;
     unsigned keys = 0;
@@ -78,39 +88,48 @@ static uint64_t bytes_read(void)
 
 /* Checks the number of keys under `prefix`. Returns true if the scan read too few bytes to have
  * stepped over the deleted entries. */
-static bool is_quick(const char *prefix, unsigned keys)
+static bool scan_is_quick(const char *prefix, unsigned keys)
 {
     uint64_t before = bytes_read();
-    ck_assert_uint_eq(count(prefix), keys);
-    return bytes_read() - before < DELETED / 4;
+    ck_assert_uint_eq(count_keys(prefix), keys);
+    return bytes_read() - before < QUICK_SCAN_BYTES;
 }
 
 /* A scan that was held up at another entry can delay the learning a little. */
 static void expect_to_become_quick(const char *prefix, unsigned keys)
 {
-    for (int scans = 1; !is_quick(prefix, keys); scans++)
+    for (int scans = 1; !scan_is_quick(prefix, keys); scans++)
         ck_assert_int_lt(scans, 8);
 }
 
-/* The deleted entries lie between the prefix and another key, or the end of the index. */
+static const struct {
+    const char *last_key;
+    unsigned total_keys;
+} layouts[] = {
+    {.last_key = NULL, .total_keys = 1}, /* The deleted entries are at the end of the index. */
+    {.last_key = "/last", .total_keys = 2},
+};
+
 START_TEST(scans_learn_to_skip_deleted_entries)
 {
-    open_with_deletions(_i);
-    ck_assert(!is_quick("/before/", 1));
+    open_with_deletions(layouts[_i].last_key);
+
+    /* The first scan steps over the deleted entries in search of the end of its prefix. */
+    ck_assert(!scan_is_quick("/before/", 1));
     expect_to_become_quick("/before/", 1);
-    ck_assert(is_quick("/gone/", 0));
-    ck_assert(is_quick("/gone/01", 0));
-    ck_assert(is_quick("/", _i ? 2 : 1));
+    ck_assert(scan_is_quick("/gone/", 0));
+    ck_assert(scan_is_quick("/gone/01", 0));
+    ck_assert(scan_is_quick("/", layouts[_i].total_keys));
 
     /* A key that comes and goes within the range keeps the scans quick. Every write has such an
      * entry under INDEX_WORK. */
     for (int i = 1; i <= 20; i++) {
         char key[32];
-        (void)snprintf(key, sizeof key, "/gone/%07d", i * 7919 % DELETED);
+        (void)snprintf(key, sizeof key, "/gone/%07d", i * 7919 % DELETED); /* Scattered. */
         ck_assert_int_eq(save(key, "v:1", ""), ST_OK);
-        ck_assert(is_quick("/gone/", 1));
+        ck_assert(scan_is_quick("/gone/", 1));
         ck_assert_int_eq(save(key, "", ""), ST_OK);
-        ck_assert(is_quick("/gone/", 0));
+        ck_assert(scan_is_quick("/gone/", 0));
     }
 }
 END_TEST
@@ -118,11 +137,13 @@ END_TEST
 static bool count_entry(void *arg, const char *key, size_t key_len UNUSED, const char *value UNUSED,
                         size_t value_len UNUSED)
 {
-    *(unsigned *)arg += *key == '/';
+    unsigned *objects = arg;
+    if (key[0] == '/') /* The other entries are the index's own. */
+        (*objects)++;
     return true;
 }
 
-static unsigned count_at(struct index_snapshot *snapshot)
+static unsigned count_keys_in_snapshot(struct index_snapshot *snapshot)
 {
     unsigned keys = 0;
     ck_assert_int_eq(index_snapshot_scan(snapshot, &(struct buf)BUF_INIT, count_entry, &keys),
@@ -140,24 +161,24 @@ static struct index_snapshot *take_snapshot(void)
 /* ListObjectVersions takes a snapshot for each page. */
 START_TEST(snapshots_skip_only_what_was_deleted_before_them)
 {
-    open_with_deletions(true);
+    open_with_deletions("/last");
     ck_assert_int_eq(save("/gone/0100000", "v:1", ""), ST_OK);
     struct index_snapshot *old = take_snapshot();
     ck_assert_int_eq(save("/gone/0100000", "", ""), ST_OK);
 
     /* After a few scans, a new snapshot no longer reads the deleted entries. */
     uint64_t bytes = UINT64_MAX;
-    for (int scans = 0; bytes >= DELETED / 4; scans++) {
+    for (int scans = 0; bytes >= QUICK_SCAN_BYTES; scans++) {
         ck_assert_int_lt(scans, 8);
         struct index_snapshot *snapshot = take_snapshot();
         uint64_t before = bytes_read();
-        ck_assert_uint_eq(count_at(snapshot), 2);
+        ck_assert_uint_eq(count_keys_in_snapshot(snapshot), 2);
         bytes = bytes_read() - before;
         index_snapshot_free(snapshot);
     }
 
     /* The old snapshot still has the key that was deleted after it. */
-    ck_assert_uint_eq(count_at(old), 3);
+    ck_assert_uint_eq(count_keys_in_snapshot(old), 3);
     index_snapshot_free(old);
 }
 END_TEST
@@ -170,7 +191,8 @@ static void pause_ms(long ms)
     (void)nanosleep(&(struct timespec){.tv_nsec = ms * 1000000}, NULL);
 }
 
-/* Replaces the C library's function for LevelDB. */
+/* Replaces the C library's function for LevelDB. The sync that counts `syncs_until_slow` down to 0
+ * takes half a second. */
 // NOLINTBEGIN(readability-inconsistent-declaration-parameter-name)
 int fdatasync(int fd)
 {
@@ -191,25 +213,29 @@ int fdatasync(int fd)
  */
 START_TEST(a_failed_sync_after_a_slow_scan_is_survived)
 {
-    open_with_deletions(true);
+    open_with_deletions("/last");
     syncs_until_slow = 4;
-    ck_assert_uint_eq(count("/before/"), 1);
+    ck_assert_uint_eq(count_keys("/before/"), 1);
+
+    /* If the scan has started a compaction, the failure below happens during its slow sync. */
     for (int i = 0; i < 100 && !sync_is_slow; i++)
         pause_ms(10);
     next_sync_fails = true;
     ck_assert_int_eq(save("/before/2", "v:1", ""), ST_IO);
+
+    /* The index still works. */
     ck_assert_int_eq(save("/before/2", "v:1", ""), ST_OK);
-    ck_assert_uint_eq(count("/before/"), 2);
+    ck_assert_uint_eq(count_keys("/before/"), 2);
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const all[] = {snapshots_skip_only_what_was_deleted_before_them,
-                                a_failed_sync_after_a_slow_scan_is_survived, NULL};
+    const TTest *const tests[] = {snapshots_skip_only_what_was_deleted_before_them,
+                                  a_failed_sync_after_a_slow_scan_is_survived, NULL};
     Suite *suite = suite_create("master_index_deleted");
-    TCase *tests = suite_case(suite, "deleted", all);
-    tcase_add_loop_test(tests, scans_learn_to_skip_deleted_entries, 0, 2);
-    tcase_add_checked_fixture(tests, place_is_made, place_is_removed);
+    TCase *tcase = suite_case(suite, "deleted", tests);
+    tcase_add_loop_test(tcase, scans_learn_to_skip_deleted_entries, 0, ROW_COUNT(layouts));
+    tcase_add_checked_fixture(tcase, place_is_made, place_is_removed);
     return suite_run(suite);
 }

@@ -12,9 +12,9 @@
 
 #include "master/index/index_state.h"
 
-static char copy[96];
+static char copy_path[96];
 
-static void open_at(const char *from)
+static void open_index_at(const char *from)
 {
     const struct index_options options = {.path = from, .sync = true};
     index_is_opened(&options);
@@ -23,15 +23,15 @@ static void open_at(const char *from)
 static void setup(void)
 {
     place_is_made();
-    (void)snprintf(copy, sizeof copy, "%s/copy", dir);
-    open_at(path);
+    (void)snprintf(copy_path, sizeof copy_path, "%s/copy", dir);
+    open_index_at(path);
 }
 
 static void teardown(void)
 {
     place_is_removed();
-    (void)!ldb_destroy(copy);
-    (void)rmdir(copy);
+    (void)!ldb_destroy(copy_path);
+    (void)rmdir(copy_path);
     (void)rmdir(dir);
 }
 
@@ -63,7 +63,7 @@ static bool knows(const struct epoch *epoch)
 
 /* Checks the last sequence number that the index knows of an epoch. An index that lacks an epoch,
  * or some of its changes, counts as older. */
-static void ck_last(const struct epoch *epoch, uint64_t expected)
+static void assert_known_up_to(const struct epoch *epoch, uint64_t expected)
 {
     uint64_t last;
     ck_assert_int_eq(index_epoch_last(tested, epoch->id, &last), ST_OK);
@@ -72,28 +72,30 @@ static void ck_last(const struct epoch *epoch, uint64_t expected)
 
 START_TEST(each_run_is_an_epoch_and_all_are_known)
 {
-    struct epoch epochs[4];
-    char store[IDENTITY_SIZE + 1], again[IDENTITY_SIZE + 1];
-    index_store(tested, store);
-    uint64_t owning = index_owning_ms(tested);
+    enum { RUNS = 4 };
+    struct epoch epochs[RUNS];
+    char store_id[IDENTITY_SIZE + 1];
+    index_store(tested, store_id);
+    uint64_t owning_ms = index_owning_ms(tested);
 
     /* Each start begins a new epoch, and the index knows where the earlier ones ended. */
-    for (int i = 0; i < 4; i++) {
+    for (int i = 0; i < RUNS; i++) {
         ck_assert_int_eq(save("/k", "v1:1", ""), ST_OK);
         epochs[i] = current_epoch();
         ck_assert_uint_eq(epochs[i].number, index_sequence(tested));
         for (int before = 0; before < i; before++) {
             ck_assert_str_ne(epochs[before].id, epochs[i].id);
-            ck_last(&epochs[before], epochs[before].number);
+            assert_known_up_to(&epochs[before], epochs[before].number);
         }
         close_index();
-        open_at(path);
+        open_index_at(path);
     }
 
     /* The store's ID and the time of ownership do not change. */
-    index_store(tested, again);
-    ck_assert_str_eq(again, store);
-    ck_assert_uint_eq(index_owning_ms(tested), owning);
+    char later_store_id[IDENTITY_SIZE + 1];
+    index_store(tested, later_store_id);
+    ck_assert_str_eq(later_store_id, store_id);
+    ck_assert_uint_eq(index_owning_ms(tested), owning_ms);
 }
 END_TEST
 
@@ -103,23 +105,24 @@ START_TEST(a_copy_and_its_original_diverge)
     ck_assert_int_eq(save("/k", "v1:1", ""), ST_OK);
     struct epoch common = current_epoch();
     close_index();
-    copy_index(path, copy);
+    copy_index(path, copy_path);
 
-    open_at(path);
+    open_index_at(path);
     ck_assert_int_eq(save("/k", "v2:1", ""), ST_OK);
     struct epoch original = current_epoch();
     close_index();
 
     /* The copy does not know the original's new epoch. */
-    open_at(copy);
+    open_index_at(copy_path);
     struct epoch other = current_epoch();
     ck_assert(knows(&common));
     ck_assert(!knows(&original));
 
     /* The original does not know the copy's new epoch. */
     close_index();
-    open_at(path);
-    ck_assert(knows(&common) && knows(&original));
+    open_index_at(path);
+    ck_assert(knows(&common));
+    ck_assert(knows(&original));
     ck_assert(!knows(&other));
 }
 END_TEST
@@ -130,26 +133,28 @@ START_TEST(a_copy_of_an_open_index_knows_no_later_change)
 {
     ck_assert_int_eq(save("/k", "v1:1", ""), ST_OK);
     struct epoch at_copy = current_epoch();
-    copy_index(path, copy);
+    copy_index(path, copy_path);
     ck_assert_int_eq(save("/k", "v2:1", ""), ST_OK);
     struct epoch later = current_epoch();
     ck_assert_str_eq(later.id, at_copy.id);
     close_index();
 
-    open_at(copy);
+    open_index_at(copy_path);
     ck_assert_uint_gt(index_sequence(tested), later.number);
     ck_assert(knows(&at_copy));
     ck_assert(!knows(&later));
-    char killed[96];
-    (void)snprintf(killed, sizeof killed, "%s/killed", dir);
-    copy_index(copy, killed);
+
+    /* The same holds if the master that uses the copy is killed and restarted. */
+    char killed_path[96];
+    (void)snprintf(killed_path, sizeof killed_path, "%s/killed", dir);
+    copy_index(copy_path, killed_path);
     close_index();
-    open_at(killed);
+    open_index_at(killed_path);
     ck_assert(knows(&at_copy));
     ck_assert(!knows(&later));
     close_index();
-    ck_assert_int_eq(ldb_destroy(killed), ST_OK);
-    (void)rmdir(killed);
+    ck_assert_int_eq(ldb_destroy(killed_path), ST_OK);
+    (void)rmdir(killed_path);
 }
 END_TEST
 
@@ -157,15 +162,19 @@ END_TEST
  * back, they would lock their own master out. */
 START_TEST(an_unsynced_change_does_not_advance_the_epoch)
 {
-    struct commit commit;
     ck_assert_int_eq(save("/k", "v1:1", ""), ST_OK);
     struct epoch before = current_epoch();
+
+    struct commit commit;
     begin_change(&commit);
     add_record(&commit, "/k", "v2:1", "");
     commit.change.lazy = true; /* A lazy change is not synced. */
     ck_assert_int_eq(commit_alone(&commit), ST_OK);
+
     ck_assert_uint_gt(index_sequence(tested), before.number);
     ck_assert_uint_eq(current_epoch().number, before.number);
+
+    /* The epoch catches up with the next synced change. */
     ck_assert_int_eq(save("/k", "v3:1", ""), ST_OK);
     ck_assert_uint_eq(current_epoch().number, index_sequence(tested));
 }
@@ -183,24 +192,24 @@ static void learn(const struct epoch *epoch)
 /* `verify --repair` teaches the index the epochs in which another copy has written. */
 START_TEST(epochs_of_another_copy_are_learnt)
 {
-    struct epoch other = {"0123456789abcdef0123456789abcdef", 70};
-    struct epoch less = other;
+    struct epoch other = {.id = "0123456789abcdef0123456789abcdef", .number = 70};
+    struct epoch earlier = other;
     ck_assert(!knows(&other));
     learn(&other);
-    ck_last(&other, 70);
+    assert_known_up_to(&other, 70);
 
     /* An epoch's last number can only rise. */
-    less.number = 7;
-    learn(&less);
-    ck_last(&other, 70);
+    earlier.number = 7;
+    learn(&earlier);
+    assert_known_up_to(&other, 70);
     other.number = 71;
     learn(&other);
-    ck_last(&other, 71);
+    assert_known_up_to(&other, 71);
 
     /* It survives a restart. */
     close_index();
-    open_at(path);
-    ck_last(&other, 71);
+    open_index_at(path);
+    assert_known_up_to(&other, 71);
 }
 END_TEST
 
@@ -220,8 +229,10 @@ static void ignore_volume(void *arg UNUSED, const char *name UNUSED, const char 
 {
 }
 
-static const struct index_log fake_log = {accept_append, ignore_applied, ignore_volume, NULL};
+static const struct index_log fake_log = {
+    .append = accept_append, .applied = ignore_applied, .volume = ignore_volume};
 
+/* Does what a new leader does: it begins its term, commits a new epoch, and starts to use it. */
 static void begin_epoch(const char *id, uint64_t term)
 {
     struct commit commit;
@@ -234,8 +245,9 @@ static void begin_epoch(const char *id, uint64_t term)
 
 START_TEST(each_term_of_a_leader_is_an_epoch)
 {
-    static const char *const ids[] = {"11111111111111111111111111111111",
-                                      "22222222222222222222222222222222"};
+    enum { FIRST_TERM = 5, SECOND_TERM = 6 };
+    static const char first_id[] = "11111111111111111111111111111111";
+    static const char second_id[] = "22222222222222222222222222222222";
     const struct index_options options = {.path = path, .sync = true, .log = &fake_log};
     struct epoch epoch;
     close_index();
@@ -243,24 +255,25 @@ START_TEST(each_term_of_a_leader_is_an_epoch)
     ck_assert(!index_epoch(tested, &epoch));
 
     /* A leader's changes count in the epoch of its term. */
-    begin_epoch(ids[0], 5);
+    begin_epoch(first_id, FIRST_TERM);
     ck_assert_int_eq(save("/k", "v1:1", ""), ST_OK);
     struct epoch first = current_epoch();
-    ck_assert_str_eq(first.id, ids[0]);
+    ck_assert_str_eq(first.id, first_id);
     ck_assert_uint_eq(first.number, index_sequence(tested));
 
     /* The epoch ends with the term. */
-    index_end_term(tested, 5);
+    index_end_term(tested, FIRST_TERM);
     ck_assert(!index_epoch(tested, &epoch));
-    index_begin_term(tested, 6);
+    index_begin_term(tested, SECOND_TERM);
     ck_assert(!index_epoch(tested, &epoch)); /* The new term has no epoch yet. */
 
     /* The next term has a new epoch, and the index still knows the previous one. */
-    begin_epoch(ids[1], 6);
-    ck_assert_str_eq(current_epoch().id, ids[1]);
+    begin_epoch(second_id, SECOND_TERM);
+    ck_assert_str_eq(current_epoch().id, second_id);
     ck_assert(knows(&first));
-    index_hold_epoch(tested, ids[0], 6); /* This is a late response for the old epoch. */
-    ck_assert_str_eq(current_epoch().id, ids[1]);
+    index_hold_epoch(tested, first_id,
+                     SECOND_TERM); /* This is a late response for the old epoch. */
+    ck_assert_str_eq(current_epoch().id, second_id);
 }
 END_TEST
 
@@ -274,6 +287,7 @@ int main(void)
                                   each_term_of_a_leader_is_an_epoch,
                                   NULL};
     Suite *suite = suite_create("master_index_epoch");
-    tcase_add_checked_fixture(suite_case(suite, "epochs", tests), setup, teardown);
+    TCase *tcase = suite_case(suite, "epochs", tests);
+    tcase_add_checked_fixture(tcase, setup, teardown);
     return suite_run(suite);
 }

@@ -22,8 +22,8 @@ enum { MANY = 3000 };
 
 static void open_index(void)
 {
-    struct index_options as = {.path = path, .key_filter_bytes = 1 << 16};
-    index_is_opened(&as);
+    struct index_options options = {.path = path, .key_filter_bytes = 1 << 16};
+    index_is_opened(&options);
 }
 
 static void setup(void)
@@ -79,6 +79,7 @@ static bool is_ruled_out(const char *name)
     return key_filter_lacks(tested->key_filter, name, strlen(name));
 }
 
+/* Waits until the filter takes effect, which shows in its ruling out a missing key. */
 static void wait_for_complete_filter(void)
 {
     uint64_t until = loop_now_ms() + WAIT_MS;
@@ -93,6 +94,14 @@ static uint64_t no_memo(void *arg UNUSED, const struct key *key UNUSED,
                         const struct record_view *view UNUSED)
 {
     return 0;
+}
+
+static void run_warm_up_to_its_end(void)
+{
+    index_warm(tested, no_memo, NULL);
+    ck_assert(tested->warmer_started);
+    (void)pthread_join(tested->warmer, NULL);
+    tested->warmer_started = false; /* Closing the index must not join the thread again. */
 }
 
 START_TEST(missing_keys_are_ruled_out_after_the_warm_up)
@@ -127,26 +136,24 @@ START_TEST(long_keys_do_not_disable_the_filter)
     struct commit commit;
     begin_change(&commit);
     for (uint64_t i = 0; i < MANY; i++) {
-        char name[256];
-        int len = snprintf(name, sizeof name, "/key/");
-        for (uint64_t j = 0; j < 12; j++)
-            len += snprintf(name + len, sizeof name - (size_t)len, "%016" PRIx64,
-                            hash_bytes(j, (const char *)&i, sizeof i));
-        add_record(&commit, name, "v:1", "");
+        /* The key has 192 random digits, which LevelDB cannot compress much. */
+        SCOPED_BUF name = BUF_INIT;
+        buf_adds(&name, "/key/");
+        for (uint64_t seed = 0; seed < 12; seed++)
+            buf_addf(&name, "%016" PRIx64, hash_bytes(seed, (const char *)&i, sizeof i));
+        add_record(&commit, name.data, "v:1", "");
     }
     ck_assert_int_eq(commit_alone(&commit), ST_OK);
 
     close_index();
     index_is_opened(&(struct index_options){.path = path, .key_filter_bytes = FILTER_BYTES});
-    index_warm(tested, no_memo, NULL);
-    ck_assert(tested->warmer_started);
-    (void)pthread_join(tested->warmer, NULL);
-    tested->warmer_started = false;
+    run_warm_up_to_its_end();
 
     /* The filter still rules out nine in ten missing keys. */
     unsigned ruled_out = 0;
     for (int i = 0; i < MANY; i++)
-        ruled_out += is_ruled_out(name_of(i));
+        if (is_ruled_out(name_of(i))) /* This test has stored none of these short names. */
+            ruled_out++;
     ck_assert_uint_gt(ruled_out, MANY * 9 / 10);
 }
 END_TEST
@@ -162,26 +169,32 @@ START_TEST(the_filter_grows_with_the_index)
 }
 END_TEST
 
+/* Returns a new name among the existing keys. The prime 7919 scatters these names over the index.
+ */
+static const char *scattered_name(int i)
+{
+    static char name[32];
+    (void)snprintf(name, sizeof name, "/key/%04d/%d", i * 7919 % MANY, i);
+    return name;
+}
+
 /* Keys are added before, after and at the position at which the index is being read. */
 START_TEST(keys_added_during_the_warm_up_are_found)
 {
-    char name[32];
+    enum { ADDED = 300 };
     save_many();
     reopen();
 
     index_warm(tested, no_memo, NULL);
-    for (int i = 0; i < 300; i++) {
-        (void)snprintf(name, sizeof name, "/key/%04d/%d", i * 7919 % MANY, i);
-        save_one(name, "v:1");
-        ck_assert_int_eq(read_key(name), ST_OK);
+    for (int i = 0; i < ADDED; i++) {
+        save_one(scattered_name(i), "v:1");
+        ck_assert_int_eq(read_key(scattered_name(i)), ST_OK);
     }
 
     /* The keys are still found once the filter is in use. */
     wait_for_complete_filter();
-    for (int i = 0; i < 300; i++) {
-        (void)snprintf(name, sizeof name, "/key/%04d/%d", i * 7919 % MANY, i);
-        ck_assert_int_eq(read_key(name), ST_OK);
-    }
+    for (int i = 0; i < ADDED; i++)
+        ck_assert_int_eq(read_key(scattered_name(i)), ST_OK);
 }
 END_TEST
 
@@ -190,37 +203,41 @@ END_TEST
 /* Flips a bit in a block of keys, and avoids the index's own entries at the start and the table's
  * footer. Returns false for a small table, which has only what the index wrote when it was
  * closed. */
-static bool damage(const char *file)
+static bool corrupt_table(const char *file)
 {
     enum { SMALL = 4096 };
-    char whole[400];
-    char byte;
-    struct stat is;
-    (void)snprintf(whole, sizeof whole, "%s/%s", path, file);
-    int fd = open(whole, O_RDWR | O_CLOEXEC);
+    char table_path[400];
+    (void)snprintf(table_path, sizeof table_path, "%s/%s", path, file);
+    int fd = open(table_path, O_RDWR | O_CLOEXEC);
     ck_assert_int_ge(fd, 0);
-    ck_assert_int_eq(fstat(fd, &is), 0);
-    if (is.st_size > SMALL) {
-        ck_assert_int_eq(pread(fd, &byte, 1, is.st_size / 3 * 2), 1);
+    struct stat info;
+    ck_assert_int_eq(fstat(fd, &info), 0);
+
+    bool has_keys = info.st_size > SMALL;
+    if (has_keys) {
+        off_t offset = info.st_size / 3 * 2;
+        char byte;
+        ck_assert_int_eq(pread(fd, &byte, 1, offset), 1);
         byte ^= 1;
-        ck_assert_int_eq(pwrite(fd, &byte, 1, is.st_size / 3 * 2), 1);
+        ck_assert_int_eq(pwrite(fd, &byte, 1, offset), 1);
     }
     ck_assert_int_eq(close(fd), 0);
-    return is.st_size > SMALL;
+    return has_keys;
 }
 
-static unsigned damage_tables(void)
+/* Returns the number of tables that it has corrupted. */
+static unsigned corrupt_tables(void)
 {
     unsigned count = 0;
-    DIR *all = opendir(path);
-    ck_assert_ptr_nonnull(all);
-    for (struct dirent *each = readdir(all); each; each = readdir(all)) {
-        const char *dot = strrchr(each->d_name, '.');
-        if (!dot || (strcmp(dot, ".ldb") != 0 && strcmp(dot, ".sst") != 0))
-            continue;
-        count += damage(each->d_name);
+    DIR *directory = opendir(path);
+    ck_assert_ptr_nonnull(directory);
+    for (struct dirent *entry = readdir(directory); entry; entry = readdir(directory)) {
+        const char *dot = strrchr(entry->d_name, '.');
+        bool is_table = dot && (strcmp(dot, ".ldb") == 0 || strcmp(dot, ".sst") == 0);
+        if (is_table && corrupt_table(entry->d_name))
+            count++;
     }
-    (void)closedir(all);
+    (void)closedir(directory);
     return count;
 }
 
@@ -228,24 +245,24 @@ static unsigned damage_tables(void)
  * error, and must not report the key as missing. */
 START_TEST(a_block_that_cannot_be_read_hides_no_keys)
 {
-    unsigned failed = 0;
     save_many();
     reopen(); /* This turns the log into a table. */
     close_index();
-    ck_assert_uint_gt(damage_tables(), 0);
+    unsigned corrupted = corrupt_tables();
+    ck_assert_uint_gt(corrupted, 0);
     open_index();
 
-    index_warm(tested, no_memo, NULL);
-    (void)pthread_join(tested->warmer, NULL);
-    tested->warmer_started = false;
+    run_warm_up_to_its_end();
 
     ck_assert_uint_eq(index_corrupt_count(tested), 1); /* The scan has reported the corruption. */
 
     /* Only some reads fail, and none reports a missing key. */
+    unsigned failed = 0;
     for (int i = 0; i < MANY; i++) {
         enum status st = read_key(name_of(i));
         ck_assert_msg(st != ST_NOT_FOUND, "%s is hidden", name_of(i));
-        failed += st != ST_OK;
+        if (st != ST_OK)
+            failed++;
     }
     ck_assert_uint_gt(failed, 0);
     ck_assert_uint_lt(failed, MANY);
@@ -258,11 +275,14 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        missing_keys_are_ruled_out_after_the_warm_up, the_filter_grows_with_the_index,
-        long_keys_do_not_disable_the_filter,          keys_added_during_the_warm_up_are_found,
-        a_block_that_cannot_be_read_hides_no_keys,    NULL};
+    const TTest *const tests[] = {missing_keys_are_ruled_out_after_the_warm_up,
+                                  long_keys_do_not_disable_the_filter,
+                                  the_filter_grows_with_the_index,
+                                  keys_added_during_the_warm_up_are_found,
+                                  a_block_that_cannot_be_read_hides_no_keys,
+                                  NULL};
     Suite *suite = suite_create("master_index_filter");
-    tcase_add_checked_fixture(suite_case(suite, "filter", tests), setup, place_is_removed);
+    TCase *tcase = suite_case(suite, "filter", tests);
+    tcase_add_checked_fixture(tcase, setup, place_is_removed);
     return suite_run(suite);
 }

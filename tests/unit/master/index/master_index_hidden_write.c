@@ -52,17 +52,19 @@ static enum status write_back(const char *name, struct record *rec)
 
 START_TEST(a_record_that_was_read_meanwhile_cannot_undo_the_write)
 {
-    struct record deleted, other;
+
     free_mib = 4; /* This is too little to reopen the index. */
     index_is_opened(&(struct index_options){.path = path, .sync = true});
     ck_assert_int_eq(save("/deleted", "v:1", ""), ST_OK);
     ck_assert_int_eq(save("/other", "v:1", ""), ST_OK);
+    struct record other;
     ck_assert_int_eq(read_record("/other", &other), KEY_LIVE);
 
     /* The deletion fails and stays hidden. No later write can reopen the index yet. */
     next_sync_fails = true;
     ck_assert_int_eq(save("/deleted", "", ""), ST_IO);
-    ck_assert_int_eq(read_record("/deleted", &deleted), KEY_LIVE);
+    struct record outdated;
+    ck_assert_int_eq(read_record("/deleted", &outdated), KEY_LIVE);
     ck_assert_int_eq(save("/third", "v:1", ""), ST_NO_SPACE);
 
     /* An edit that was in progress all along is not affected, and reopens the index. */
@@ -71,21 +73,23 @@ START_TEST(a_record_that_was_read_meanwhile_cannot_undo_the_write)
 
     /* The deletion has appeared, so the record from before is refused. ST_NOT_LEADER is the status
      * for such an outdated change even on a single master. */
-    ck_assert_int_eq(read_record("/deleted", &other), KEY_ABSENT);
-    ck_assert_int_eq(write_back("/deleted", &deleted), ST_NOT_LEADER);
+    struct record current;
+    ck_assert_int_eq(read_record("/deleted", &current), KEY_ABSENT);
+    record_free(&current);
+    ck_assert_int_eq(write_back("/deleted", &outdated), ST_NOT_LEADER);
     ck_assert_int_eq(index_health(tested), ST_OK);
 
     /* A record that is read again can be committed. */
-    ck_assert_int_eq(read_record("/deleted", &deleted), KEY_ABSENT);
-    ck_assert_int_eq(write_back("/deleted", &deleted), ST_OK);
-    record_free(&other);
+    ck_assert_int_eq(read_record("/deleted", &current), KEY_ABSENT);
+    ck_assert_int_eq(write_back("/deleted", &current), ST_OK);
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const all[] = {a_record_that_was_read_meanwhile_cannot_undo_the_write, NULL};
+    const TTest *const tests[] = {a_record_that_was_read_meanwhile_cannot_undo_the_write, NULL};
     Suite *suite = suite_create("master_index_hidden_write");
-    tcase_add_checked_fixture(suite_case(suite, "hidden", all), place_is_made, place_is_removed);
+    TCase *tcase = suite_case(suite, "hidden", tests);
+    tcase_add_checked_fixture(tcase, place_is_made, place_is_removed);
     return suite_run(suite);
 }

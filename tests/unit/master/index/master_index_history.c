@@ -24,7 +24,9 @@ static void setup(void)
 static void add_history(const char *name, enum version_kind kind, uint64_t generation)
 {
     struct key key = key_of(name);
-    ck_assert_int_eq(version_key(&key, &key, (struct version_id){kind, generation}), ST_OK);
+    ck_assert_int_eq(
+        version_key(&key, &key, (struct version_id){.kind = kind, .generation = generation}),
+        ST_OK);
     ck_assert_int_eq(save(key.bytes, "v1:1", ""), ST_OK);
 }
 
@@ -32,7 +34,7 @@ static void add_history(const char *name, enum version_kind kind, uint64_t gener
 static uint64_t version_before(const char *name, uint64_t generation)
 {
     struct key key = key_of(name);
-    struct version_id id = {VERSION_NONE, 0};
+    struct version_id id = {.kind = VERSION_NONE, .generation = 0};
     enum status st = index_version_before(tested, &key, generation, &id);
     ck_assert_int_eq(st, id.generation ? ST_OK : ST_NOT_FOUND);
     return id.generation;
@@ -45,20 +47,31 @@ static uint64_t no_memo(void *arg UNUSED, const struct key *key UNUSED,
     return 0;
 }
 
-START_TEST(only_versions_of_the_same_key_are_found)
+static void restart_and_warm_up(void)
 {
-    struct key other = key_of("/b/other");
-    add_history("/b/k", VERSION_OBJECT, 5);
     close_index();
     open_index();
     index_warm(tested, no_memo, NULL);
     while (index_warming(tested))
         (void)usleep(1000);
+}
 
-    /* After a restart, the index knows which keys have no history. */
+START_TEST(after_a_restart_the_index_knows_which_keys_have_a_history)
+{
+    add_history("/b/k", VERSION_OBJECT, 5);
+
+    restart_and_warm_up();
+
+    struct key other = key_of("/b/other");
     ck_assert(!index_may_have_history(tested, &other));
     ck_assert_uint_eq(version_before("/b/k", UINT64_MAX), 5);
+}
+END_TEST
 
+START_TEST(only_versions_of_the_same_key_are_found)
+{
+    add_history("/b/k", VERSION_OBJECT, 5);
+    restart_and_warm_up(); /* The key filter is now in use, and must learn the entries below. */
     add_history("/b/k", VERSION_NULL, 0);
     add_history("/b/k", VERSION_MARKER, 9);
     add_history("/b/k", VERSION_SIDECAR, 7);
@@ -89,7 +102,10 @@ START_TEST(the_cache_keeps_every_naming)
         ck_assert_int_eq(index_get_view(tested, &key, &text, &view, &ticket), ST_OK);
         index_cache_view(tested, &key, &view, &ticket);
         ck_assert_int_eq(index_get_view(tested, &key, &text, &view, &ticket), ST_OK);
-        ck_assert(ticket.found && view.naming == naming && view.state == KEY_LIVE);
+
+        ck_assert(ticket.found);
+        ck_assert_int_eq(view.naming, naming);
+        ck_assert_int_eq(view.state, KEY_LIVE);
     }
 
     buf_free(&text);
@@ -100,7 +116,7 @@ END_TEST
  * which must stay the same. */
 START_TEST(the_first_version_marks_the_index_for_good)
 {
-    char id[IDENTITY_SIZE + 1], again[IDENTITY_SIZE + 1];
+    char id[IDENTITY_SIZE + 1];
     index_id(tested, id);
 
     /* A sidecar and an ordinary object do not mark the index. */
@@ -114,19 +130,20 @@ START_TEST(the_first_version_marks_the_index_for_good)
     close_index();
     open_index();
     ck_assert(index_has_versions(tested));
-    index_id(tested, again);
-    ck_assert_str_eq(id, again);
+    char id_after_restart[IDENTITY_SIZE + 1];
+    index_id(tested, id_after_restart);
+    ck_assert_str_eq(id, id_after_restart);
 }
 END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("index_history");
-    TCase *tcase =
-        suite_case(suite, "history",
-                   (const TTest *const[]){only_versions_of_the_same_key_are_found,
-                                          the_cache_keeps_every_naming,
-                                          the_first_version_marks_the_index_for_good, NULL});
+    const TTest *const tests[] = {after_a_restart_the_index_knows_which_keys_have_a_history,
+                                  only_versions_of_the_same_key_are_found,
+                                  the_cache_keeps_every_naming,
+                                  the_first_version_marks_the_index_for_good, NULL};
+    Suite *suite = suite_create("master_index_history");
+    TCase *tcase = suite_case(suite, "history", tests);
     tcase_add_checked_fixture(tcase, setup, place_is_removed);
     return suite_run(suite);
 }

@@ -14,6 +14,7 @@
  */
 #include "common/base/buf.h"
 #include "tests/unit/master/index/index_fixture.h"
+#include "tests/unit/rows.h"
 
 #define KEY "/k"
 
@@ -43,81 +44,138 @@ static void read_record(struct record *rec)
     ck_assert_int_eq(index_get_all(tested, &key, rec), ST_OK);
 }
 
-static void digest_of_index(char digest[MD5_HEX + 1], uint64_t *sequence)
+/* Any write changes the sequence number, and any change of the content changes the digest. */
+struct index_summary {
+    uint64_t sequence;
+    char digest[MD5_HEX + 1];
+};
+
+static struct index_summary summarize_index(void)
 {
+    struct index_summary summary;
     uint64_t keys;
-    ck_assert_int_eq(index_digest(tested, sequence, &keys, digest), ST_OK);
+    ck_assert_int_eq(index_digest(tested, &summary.sequence, &keys, summary.digest), ST_OK);
+    return summary;
 }
 
-/* Damages a LIVE record of generation 5 with a replica at a:1, and returns the invariant that it
- * now violates. */
-static unsigned violate(struct record *rec, int how)
+/* Stores a live object of generation 5 with a replica at a:1, and reads its record. */
+static void store_and_read_valid_record(struct record *rec)
 {
-    switch (how) {
-    case 0:
-        ck_assert_int_eq(record_set_replicas(rec, NULL, 0), ST_OK);
-        return 1;
-    case 1:
-        ck_assert(!record_add_file(rec, (struct object_file){"b:1", {{2, 1}, 1}}));
-        ck_assert(!record_set_manifest(rec, &(struct manifest){.code = {2, 1}}));
-        return 5;
-    case 2:
-        record_move(rec, KEY_DELETED);
-        return 2;
-    case 3:
-        ck_assert_int_eq(record_add_garbage(rec, 5, NAMING_LARDER, replica_at("a:1")), ST_OK);
-        return 3;
-    default:
-        record_move(rec, KEY_UNLINKED);
-        rec->has_tombstone = true;
-        rec->tombstone = 5;
-        return 4;
-    }
+    ck_assert_int_eq(save(KEY, "L1 live 5 larder - a:1", ""), ST_OK);
+    read_record(rec);
 }
 
-/* The valid records before and after it in the same change are not written either. */
-START_TEST(a_violation_is_logged_and_nothing_is_written)
+/* Adds the record to the change, and checks that this logs a violation of `invariant`. */
+static void add_and_expect_log(struct commit *commit, const struct record *rec, unsigned invariant)
 {
-    for (int how = 0; how < 5; how++) {
-        char before[MD5_HEX + 1], after[MD5_HEX + 1], line[512] = "", expected[80];
-        uint64_t sequence_before, sequence_after;
-        struct key key = key_of(KEY);
-        struct record rec;
-        struct commit commit;
-        ck_assert_int_eq(save(KEY, "L1 live 5 larder - a:1", ""), ST_OK);
-        digest_of_index(before, &sequence_before);
-        read_record(&rec);
-        (void)snprintf(expected, sizeof expected, "key=\"" KEY "\" invariant=%u ",
-                       violate(&rec, how));
+    struct key key = key_of(KEY);
+    FILE *log = tmpfile();
+    int real_stderr = dup(STDERR_FILENO);
+    ck_assert_int_ge(dup2(fileno(log), STDERR_FILENO), 0);
+    log_set_level(LOG_ERROR);
 
-        /* The violation is logged when the record is added to the change, so stderr is captured
-         * here. */
-        FILE *log = tmpfile();
-        int kept_stderr = dup(STDERR_FILENO);
-        ck_assert_int_ge(dup2(fileno(log), STDERR_FILENO), 0);
-        log_set_level(LOG_ERROR);
-        begin_change(&commit);
-        add_record(&commit, "/before", "a:1", "");
-        index_change_record(&commit.change, &key, &rec);
-        add_record(&commit, "/after", "a:1", "");
-        ck_assert_int_ge(dup2(kept_stderr, STDERR_FILENO), 0);
-        (void)close(kept_stderr);
-        rewind(log);
-        ck_assert_ptr_nonnull(fgets(line, sizeof line, log));
-        ck_assert_ptr_nonnull(strstr(line, expected));
-        (void)fclose(log);
+    index_change_record(&commit->change, &key, rec);
 
-        ck_assert_int_eq(commit_alone(&commit), ST_INTERNAL);
-        digest_of_index(after, &sequence_after);
-        ck_assert_str_eq(after, before);
-        ck_assert_uint_eq(sequence_after, sequence_before);
-        ck_assert_int_eq(index_health(tested), ST_OK);
-        record_free(&rec);
-    }
+    ck_assert_int_ge(dup2(real_stderr, STDERR_FILENO), 0);
+    (void)close(real_stderr);
+    rewind(log);
+    char line[512] = "";
+    ck_assert_ptr_nonnull(fgets(line, sizeof line, log));
+    (void)fclose(log);
+
+    char expected[80];
+    (void)snprintf(expected, sizeof expected, "key=\"" KEY "\" invariant=%u ", invariant);
+    ck_assert_ptr_nonnull(strstr(line, expected));
+}
+
+/* Commits the record between two valid records. Checks that the violation is logged, that none of
+ * the three is written, and that the index stays healthy. */
+static void assert_refused_for_invariant(const struct record *rec, unsigned invariant)
+{
+    const struct index_summary before = summarize_index();
+    struct commit commit;
+    begin_change(&commit);
+    add_record(&commit, "/before", "a:1", "");
+    add_and_expect_log(&commit, rec, invariant);
+    add_record(&commit, "/after", "a:1", "");
+
+    ck_assert_int_eq(commit_alone(&commit), ST_INTERNAL);
+
+    const struct index_summary after = summarize_index();
+    ck_assert_str_eq(after.digest, before.digest);
+    ck_assert_uint_eq(after.sequence, before.sequence);
+    ck_assert_int_eq(index_health(tested), ST_OK);
+}
+
+START_TEST(a_live_record_without_a_replica_is_refused)
+{
+    struct record rec;
+    store_and_read_valid_record(&rec);
+
+    ck_assert_int_eq(record_set_replicas(&rec, NULL, 0), ST_OK);
+
+    assert_refused_for_invariant(&rec, 1);
+    record_free(&rec);
 }
 END_TEST
 
-/* In base64, "/k" has no '/', so both namings give the same file name. "/k?" has one. */
+START_TEST(a_deleted_record_with_a_replica_is_refused)
+{
+    struct record rec;
+    store_and_read_valid_record(&rec);
+
+    record_move(&rec, KEY_DELETED);
+
+    assert_refused_for_invariant(&rec, 2);
+    record_free(&rec);
+}
+END_TEST
+
+START_TEST(a_current_file_on_the_garbage_list_is_refused)
+{
+    struct record rec;
+    store_and_read_valid_record(&rec);
+
+    ck_assert_int_eq(record_add_garbage(&rec, rec.generation, NAMING_LARDER, replica_at("a:1")),
+                     ST_OK);
+
+    assert_refused_for_invariant(&rec, 3);
+    record_free(&rec);
+}
+END_TEST
+
+START_TEST(a_tombstone_for_the_current_generation_is_refused)
+{
+    struct record rec;
+    store_and_read_valid_record(&rec);
+
+    record_move(&rec, KEY_UNLINKED);
+    rec.has_tombstone = true;
+    rec.tombstone = rec.generation;
+
+    assert_refused_for_invariant(&rec, 4);
+    record_free(&rec);
+}
+END_TEST
+
+START_TEST(a_manifest_without_md5s_is_refused)
+{
+    struct record rec;
+    store_and_read_valid_record(&rec);
+
+    const struct code code = {.data = 2, .parity = 1};
+    const struct object_file first_fragment = {.location = "b:1",
+                                               .label = {.code = code, .number = 1}};
+    ck_assert_int_eq(record_add_file(&rec, first_fragment), ST_OK);
+    ck_assert_int_eq(record_set_manifest(&rec, &(struct manifest){.code = code}), ST_OK);
+
+    assert_refused_for_invariant(&rec, 5);
+    record_free(&rec);
+}
+END_TEST
+
+/* A file's name is its key in base64, and the two namings differ only if that has a '/'. They thus
+ * give the same file name for "/k", and different names for "/k?". */
 START_TEST(garbage_is_compared_by_file_name)
 {
     ck_assert_int_eq(save(KEY, "a:1", "W1\ngarbage 0 mkv b:1\ngarbage 7 larder a:1\n"), ST_OK);
@@ -127,24 +185,30 @@ START_TEST(garbage_is_compared_by_file_name)
 }
 END_TEST
 
-/* minikeyvalue has stored an object under a key whose deletion larder had not finished. */
-START_TEST(an_inherited_violation_does_not_block_changes)
+/* Writes the record and the work entry of KEY directly into LevelDB, which checks no invariant. */
+static void save_unchecked(const char *record, const char *work)
 {
-    static const char work[] = "W1\ntombstone 0\ngarbage 0 mkv a:1\n";
-    struct ldb *db;
-    struct ldb_batch *batch = ldb_batch_new();
-    struct record rec;
+    static const char work_key[] = "!w" KEY;
     close_index();
+    struct ldb *db;
     ck_assert_int_eq(ldb_open(&db, path, &(struct ldb_options){0}, NULL), ST_OK);
-    ldb_batch_put(batch, KEY, strlen(KEY), "a:1", 3);
-    ldb_batch_put(batch, "!w" KEY, strlen("!w" KEY), work, strlen(work));
+    struct ldb_batch *batch = ldb_batch_new();
+    ldb_batch_put(batch, KEY, strlen(KEY), record, strlen(record));
+    ldb_batch_put(batch, work_key, strlen(work_key), work, strlen(work));
     ck_assert_int_eq(ldb_write(db, batch, false, NULL), ST_OK);
     ldb_batch_free(batch);
     ldb_close(db);
     open_index();
+}
 
+/* minikeyvalue has stored an object under a key whose deletion larder had not finished. */
+START_TEST(an_inherited_violation_does_not_block_changes)
+{
+    save_unchecked("a:1", "W1\ntombstone 0\ngarbage 0 mkv a:1\n");
+    struct record rec;
     read_record(&rec);
     ck_assert_uint_eq(rec.inherited, 1U << 3 | 1U << 4); /* Bit N is invariant N. */
+
     /* A change that adds no violation is accepted, such as listing the file of an unfinished
      * write. */
     ck_assert_int_eq(record_add_garbage(&rec, 9, NAMING_LARDER, replica_at("a:1")), ST_OK);
@@ -161,35 +225,48 @@ START_TEST(an_inherited_violation_does_not_block_changes)
 }
 END_TEST
 
+/* The generations are from 0 to 2, so that the garbage and the tombstone often hit the current one.
+ */
+static void make_random_record(struct record *rec, const struct key *key, unsigned *seed)
+{
+    enum { STATES = KEY_DELETED + 1, GENERATIONS = 3 };
+    static const char *const locations[] = {"a:1", "b:1", "c:1"};
+
+    record_init(rec);
+    rec->state = (enum key_state)(rand_r(seed) % STATES);
+    rec->generation = (uint64_t)rand_r(seed) % GENERATIONS;
+    rec->naming = name_choose_naming(key, rec->generation);
+    rec->has_tombstone = rand_r(seed) % 2;
+    rec->tombstone = (uint64_t)rand_r(seed) % GENERATIONS;
+    size_t replicas = (size_t)rand_r(seed) % 3;
+    ck_assert_int_eq(record_set_replicas(rec, locations, replicas), ST_OK);
+
+    for (int garbage_left = rand_r(seed) % 3; garbage_left > 0; garbage_left--) {
+        uint64_t generation = (uint64_t)rand_r(seed) % GENERATIONS;
+        struct object_file file = replica_at(locations[rand_r(seed) % ROW_COUNT(locations)]);
+        ck_assert_int_eq(record_add_garbage(rec, generation, NAMING_LARDER, file), ST_OK);
+    }
+}
+
 /* A random record is committed exactly if it has no violations. If it is committed, it is read back
  * with all its replicas and with no violations, and it can be deleted. */
 START_TEST(accepted_records_are_read_back_intact)
 {
-    static const char *const locations[] = {"a:1", "b:1", "c:1"};
+    enum { ROUNDS = 500 };
     struct key key = key_of(KEY);
-    unsigned seed = 22, accepted = 0, rounds = 500;
-    for (unsigned round = 0; round < rounds; round++) {
-        struct record rec, stored;
-        record_init(&rec);
-        rec.state = (enum key_state)(rand_r(&seed) % 5);
-        rec.generation = (uint64_t)rand_r(&seed) % 3;
-        rec.naming = name_choose_naming(&key, rec.generation);
-        rec.has_tombstone = rand_r(&seed) % 2;
-        rec.tombstone = (uint64_t)rand_r(&seed) % 3;
-        ck_assert_int_eq(record_set_replicas(&rec, locations, (size_t)rand_r(&seed) % 3), ST_OK);
-        for (int n = rand_r(&seed) % 3; n > 0; n--) {
-            uint64_t generation = (uint64_t)rand_r(&seed) % 3;
-            const char *location = locations[rand_r(&seed) % 3];
-            ck_assert_int_eq(
-                record_add_garbage(&rec, generation, NAMING_LARDER, replica_at(location)), ST_OK);
-        }
+    unsigned seed = 22;
+    unsigned accepted = 0;
+    for (unsigned round = 0; round < ROUNDS; round++) {
+        struct record rec;
+        make_random_record(&rec, &key, &seed);
 
         enum status st = commit_record(&rec);
         ck_assert_int_eq(st, record_violations(&rec, &key) ? ST_INTERNAL : ST_OK);
 
+        struct record stored;
         read_record(&stored);
         ck_assert_uint_eq(stored.inherited, 0);
-        if (!st) {
+        if (st == ST_OK) {
             accepted++;
             ck_assert_uint_eq(stored.location_count, rec.location_count);
         }
@@ -204,16 +281,24 @@ START_TEST(accepted_records_are_read_back_intact)
     }
 
     /* Both accepted and refused records were common. */
-    ck_assert(accepted > rounds / 10 && accepted < rounds - rounds / 10);
+    ck_assert_uint_gt(accepted, ROUNDS / 10);
+    ck_assert_uint_lt(accepted, ROUNDS - ROUNDS / 10);
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        a_violation_is_logged_and_nothing_is_written, garbage_is_compared_by_file_name,
-        an_inherited_violation_does_not_block_changes, accepted_records_are_read_back_intact, NULL};
+    const TTest *const tests[] = {a_live_record_without_a_replica_is_refused,
+                                  a_deleted_record_with_a_replica_is_refused,
+                                  a_current_file_on_the_garbage_list_is_refused,
+                                  a_tombstone_for_the_current_generation_is_refused,
+                                  a_manifest_without_md5s_is_refused,
+                                  garbage_is_compared_by_file_name,
+                                  an_inherited_violation_does_not_block_changes,
+                                  accepted_records_are_read_back_intact,
+                                  NULL};
     Suite *suite = suite_create("master_index_invariants");
-    tcase_add_checked_fixture(suite_case(suite, "invariants", tests), setup, place_is_removed);
+    TCase *tcase = suite_case(suite, "invariants", tests);
+    tcase_add_checked_fixture(tcase, setup, place_is_removed);
     return suite_run(suite);
 }

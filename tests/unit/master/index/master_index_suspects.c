@@ -2,14 +2,15 @@
  * The index knows which keys may be suspect, so that reads of other keys can skip the work entry.
  *
  * A key is suspect if one of its replicas may be missing or corrupt. Its work entry, which is the
- * third argument of save(), then says so. `_i` chooses one of three such entries.
+ * third argument of save(), then says so. Each test runs once for each of `suspect_work`.
  */
 #include "tests/unit/master/index/index_fixture.h"
+#include "tests/unit/rows.h"
 
 static void open_index(void)
 {
-    struct index_options as = {.path = path};
-    index_is_opened(&as);
+    struct index_options options = {.path = path};
+    index_is_opened(&options);
 }
 
 static void setup(void)
@@ -24,25 +25,37 @@ static bool may_be_suspect(const char *name)
     return index_may_be_suspect(tested, &key);
 }
 
-START_TEST(only_suspect_keys_are_flagged)
+static const char *const suspect_work[] = {"W1\nsuspect\n", "W1\nmissing 1\n", "W1\ncorrupt 1\n"};
+static const char no_work[] = "";
+
+START_TEST(only_a_suspect_key_is_flagged_before_and_after_a_restart)
 {
-    static const char *const works[] = {"W1\nsuspect\n", "W1\nmissing 1\n", "W1\ncorrupt 1\n"};
     ck_assert(!may_be_suspect("/bad"));
-    ck_assert_int_eq(save("/good", "v:1", ""), ST_OK);
-    ck_assert_int_eq(save("/bad", "v:1", works[_i]), ST_OK);
 
-    /* Only the key with such work is flagged, also after a restart. */
-    for (int round = 0; round < 2; round++) {
-        ck_assert(may_be_suspect("/bad"));
-        ck_assert(!may_be_suspect("/good"));
-        close_index();
-        open_index();
-    }
+    ck_assert_int_eq(save("/good", "v:1", no_work), ST_OK);
+    ck_assert_int_eq(save("/bad", "v:1", suspect_work[_i]), ST_OK);
+    ck_assert(may_be_suspect("/bad"));
+    ck_assert(!may_be_suspect("/good"));
 
-    /* A recheck clears only the key whose work is done. */
-    ck_assert_int_eq(save("/other", "v:1", works[_i]), ST_OK);
-    ck_assert_int_eq(save("/bad", "v:1", ""), ST_OK);
+    close_index();
+    open_index();
+    ck_assert(may_be_suspect("/bad"));
+    ck_assert(!may_be_suspect("/good"));
+}
+END_TEST
+
+START_TEST(a_recheck_clears_only_the_key_whose_work_is_done)
+{
+    /* The index finds one suspect key at its start, and learns of the other from a commit. */
+    ck_assert_int_eq(save("/bad", "v:1", suspect_work[_i]), ST_OK);
+    close_index();
+    open_index();
+    ck_assert(may_be_suspect("/bad"));
+    ck_assert_int_eq(save("/other", "v:1", suspect_work[_i]), ST_OK);
+
+    ck_assert_int_eq(save("/bad", "v:1", no_work), ST_OK);
     index_recheck_suspects(tested);
+
     ck_assert(!may_be_suspect("/bad"));
     ck_assert(may_be_suspect("/other"));
 }
@@ -53,7 +66,10 @@ int main(void)
     const TTest *const tests[] = {NULL};
     Suite *suite = suite_create("master_index_suspects");
     TCase *tcase = suite_case(suite, "suspects", tests);
-    tcase_add_loop_test(tcase, only_suspect_keys_are_flagged, 0, 3);
+    tcase_add_loop_test(tcase, only_a_suspect_key_is_flagged_before_and_after_a_restart, 0,
+                        ROW_COUNT(suspect_work));
+    tcase_add_loop_test(tcase, a_recheck_clears_only_the_key_whose_work_is_done, 0,
+                        ROW_COUNT(suspect_work));
     tcase_add_checked_fixture(tcase, setup, place_is_removed);
     return suite_run(suite);
 }

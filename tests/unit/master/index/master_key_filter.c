@@ -2,7 +2,7 @@
  * Tests the key filter. It never rules out a key that exists, and rules out most keys that do not.
  *
  * It is a Bloom filter, which takes effect once key_filter_complete() says that all existing keys
- * have been added. lacks() returns true if the filter rules a key out.
+ * have been added. is_ruled_out() returns true if the filter rules a key out.
  */
 #include "master/index/cache/key_filter.h"
 
@@ -25,7 +25,7 @@ static void setup(void)
 static void teardown(void)
 {
     key_filter_free(key_filter);
-    key_filter_free(NULL);
+    key_filter_free(NULL); /* This must be harmless. */
 }
 
 static void add(const char *key)
@@ -33,121 +33,142 @@ static void add(const char *key)
     key_filter_add(key_filter, key, strlen(key));
 }
 
-static bool lacks(const char *key)
+static bool is_ruled_out(const char *key)
 {
     return key_filter_lacks(key_filter, key, strlen(key));
 }
 
-START_TEST(nothing_is_ruled_out_before_the_filter_is_complete)
+START_TEST(missing_keys_are_ruled_out_only_after_the_filter_is_complete)
 {
     add("/a");
-    ck_assert(!lacks("/a"));
-    ck_assert(!lacks("/b"));
+    ck_assert(!is_ruled_out("/a"));
+    ck_assert(!is_ruled_out("/b"));
+
     key_filter_complete(key_filter);
-    ck_assert(!lacks("/a"));
-    ck_assert(lacks("/b"));
-    ck_assert(lacks("/a/"));
+    ck_assert(!is_ruled_out("/a"));
+    ck_assert(is_ruled_out("/b"));
+    ck_assert(is_ruled_out("/a/"));
+
+    /* A complete filter still accepts new keys. */
     add("/b");
-    ck_assert(!lacks("/b"));
+    ck_assert(!is_ruled_out("/b"));
 }
 END_TEST
 
 START_TEST(a_disabled_filter_stays_disabled)
 {
     key_filter_complete(key_filter);
-    ck_assert(lacks("/a"));
+    ck_assert(is_ruled_out("/a"));
     key_filter_disable(key_filter);
-    ck_assert(!lacks("/a"));
+    ck_assert(!is_ruled_out("/a"));
     key_filter_complete(key_filter); /* A thread was still reading the old index. */
-    ck_assert(!lacks("/a"));
+    ck_assert(!is_ruled_out("/a"));
 }
 END_TEST
 
-/* Each thread adds every second key. */
-static void *add_many(void *arg)
+static void add_every_second_key(int first)
 {
-    char key[32];
-    for (int i = *(const int *)arg; i < KEYS; i += 2) {
+    for (int i = first; i < KEYS; i += 2) {
+        char key[32];
         (void)snprintf(key, sizeof key, "/key/%06d", i);
         add(key);
     }
+}
+
+static void *add_even_keys(void *arg UNUSED)
+{
+    add_every_second_key(0);
     return NULL;
+}
+
+static void add_odd_keys(void)
+{
+    add_every_second_key(1);
+}
+
+static void assert_no_added_key_is_ruled_out(int added)
+{
+    for (int i = 0; i < added; i++) {
+        char key[32];
+        (void)snprintf(key, sizeof key, "/key/%06d", i);
+        ck_assert_msg(!is_ruled_out(key), "%s is lost", key);
+    }
+}
+
+/* Asks for keys that were never added, and returns how many of them pass the filter. */
+static unsigned count_false_positives(int queries)
+{
+    unsigned count = 0;
+    for (int i = 0; i < queries; i++) {
+        char key[32];
+        (void)snprintf(key, sizeof key, "/other/%06d", i);
+        if (!is_ruled_out(key))
+            count++;
+    }
+    return count;
 }
 
 /* With ten bits per key, about 1% of the missing keys should pass the filter. */
 START_TEST(false_positives_are_rare)
 {
-    static const int begins[] = {0, 1};
-    pthread_t thread;
-    char key[32];
-    unsigned wrong = 0;
-
     /* Two threads add the keys at the same time. */
-    ck_assert_int_eq(pthread_create(&thread, NULL, add_many, (void *)&begins[0]), 0);
-    (void)add_many((void *)&begins[1]);
+    pthread_t thread;
+    ck_assert_int_eq(pthread_create(&thread, NULL, add_even_keys, NULL), 0);
+    add_odd_keys();
     (void)pthread_join(thread, NULL);
     key_filter_complete(key_filter);
 
-    for (int i = 0; i < KEYS; i++) {
-        (void)snprintf(key, sizeof key, "/key/%06d", i);
-        ck_assert_msg(!lacks(key), "%s is lost", key);
-        (void)snprintf(key, sizeof key, "/other/%06d", i);
-        wrong += !lacks(key);
-    }
-
-    ck_assert_uint_gt(wrong, 0); /* A real filter has some false positives. */
-    ck_assert_uint_lt(wrong, KEYS / 50);
+    assert_no_added_key_is_ruled_out(KEYS);
+    unsigned false_positives = count_false_positives(KEYS);
+    ck_assert_uint_gt(false_positives, 0); /* A real filter has some false positives. */
+    ck_assert_uint_lt(false_positives, KEYS / 50);
 }
 END_TEST
 
 /* The filter is not told how many keys to expect, and stays useful with half of the usual bits. */
 START_TEST(the_filter_works_beyond_its_nominal_size)
 {
-    char key[32];
-    unsigned wrong = 0;
+    enum { ADDED = 2 * KEYS };
     key_filter_complete(key_filter);
-    for (int i = 0; i < 2 * KEYS; i++) {
+    for (int i = 0; i < ADDED; i++) {
+        char key[32];
         (void)snprintf(key, sizeof key, "/key/%06d", i);
         add(key);
     }
 
-    for (int i = 0; i < 2 * KEYS; i++) {
-        (void)snprintf(key, sizeof key, "/key/%06d", i);
-        if (lacks(key))
-            ck_abort_msg("%s is lost", key);
-        (void)snprintf(key, sizeof key, "/other/%06d", i);
-        wrong += !lacks(key);
-    }
-
+    assert_no_added_key_is_ruled_out(ADDED);
+    ck_assert_uint_lt(count_false_positives(ADDED), ADDED / 3);
     ck_assert(!key_filter_is_disabled(key_filter));
-    ck_assert_uint_lt(wrong, 2 * KEYS / 3);
 }
 END_TEST
 
-/* This filter has the smallest size, which is one block. */
 START_TEST(a_full_filter_disables_itself)
 {
     key_filter_free(key_filter);
-    key_filter = key_filter_new(1);
+    key_filter = key_filter_new(1); /* This gives the smallest size, which is one block. */
     ck_assert_ptr_nonnull(key_filter);
     key_filter_complete(key_filter);
-    ck_assert(lacks("/key/000001"));
-    (void)add_many((void *)&(const int){0});
-    ck_assert(!lacks("/key/000001"));
-    ck_assert(!lacks("/other"));
+    ck_assert(is_ruled_out("/key/000001"));
+
+    add_every_second_key(0);
+
+    /* Neither of these keys was added. */
+    ck_assert(!is_ruled_out("/key/000001"));
+    ck_assert(!is_ruled_out("/other"));
     ck_assert(key_filter_is_disabled(key_filter));
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {nothing_is_ruled_out_before_the_filter_is_complete,
+    const TTest *const tests[] = {missing_keys_are_ruled_out_only_after_the_filter_is_complete,
                                   a_disabled_filter_stays_disabled,
                                   false_positives_are_rare,
                                   the_filter_works_beyond_its_nominal_size,
                                   a_full_filter_disables_itself,
                                   NULL};
     Suite *suite = suite_create("master_key_filter");
-    tcase_add_checked_fixture(suite_case(suite, "key_filter", tests), setup, teardown);
+    TCase *tcase = suite_case(suite, "key_filter", tests);
+    tcase_add_checked_fixture(tcase, setup, teardown);
     return suite_run(suite);
 }

@@ -17,7 +17,7 @@
 #include <string.h>
 
 #include "common/format/objects/name.h"
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 
 enum { CACHE_BYTES = 2 * 1024 * 1024 };
 
@@ -32,7 +32,7 @@ static void setup(void)
 static void teardown(void)
 {
     record_cache_free(record_cache);
-    record_cache_free(NULL);
+    record_cache_free(NULL); /* This must be harmless. */
 }
 
 static struct key key_of(const char *text)
@@ -69,8 +69,8 @@ static struct record_cache_ticket ticket_for(const char *name)
     return ticket;
 }
 
-static void keep_with(const char *name, const char *location,
-                      const struct record_cache_ticket *ticket)
+static void offer_with_ticket(const char *name, const char *location,
+                              const struct record_cache_ticket *ticket)
 {
     struct key key = key_of(name);
     struct record_view view = view_of(location);
@@ -78,57 +78,83 @@ static void keep_with(const char *name, const char *location,
 }
 
 /* Caches a record as a reader does after a miss. The cache may refuse the record. */
-static void keep(const char *name, const char *location)
+static void offer_record(const char *name, const char *location)
 {
     struct record_cache_ticket ticket = ticket_for(name);
-    keep_with(name, location, &ticket);
+    offer_with_ticket(name, location, &ticket);
+}
+
+static void begin_change(const char *name)
+{
+    record_cache_changing(record_cache, name, strlen(name));
+}
+
+/* Ends the changes of all keys. */
+static void end_changes(void)
+{
+    record_cache_changed(record_cache);
 }
 
 START_TEST(all_of_a_record_is_kept)
 {
-    static const struct record_view views[] = {
-        {.state = KEY_LIVE, .locations = {"v:1/sv00"}, .location_count = 1},
-        {.state = KEY_LIVE,
-         .naming = NAMING_MKV,
-         .md5 = "00112233445566778899aabbccddeeff",
-         .locations = {"v:1", "v:2", "v:3/path/sv01"},
-         .location_count = 3},
-        {.state = KEY_UNLINKED,
-         .generation = UINT64_MAX,
-         .locations = {"v:3"},
-         .location_count = 1},
-        {.state = KEY_LIVE,
-         .generation = 17,
-         .md5 = "ffeeddccbbaa99887766554433221100",
-         .locations = {"v:2", "v:1"},
-         .location_count = 2},
+    static const struct {
+        const char *name;
+        uint64_t memo;
+        struct record_view view;
+    } rows[] = {
+        {.name = "/a",
+         .memo = 1000,
+         .view = {.state = KEY_LIVE, .locations = {"v:1/sv00"}, .location_count = 1}},
+        {.name = "/a/longer/key",
+         .memo = 1001,
+         .view = {.state = KEY_LIVE,
+                  .naming = NAMING_MKV,
+                  .md5 = "00112233445566778899aabbccddeeff",
+                  .locations = {"v:1", "v:2", "v:3/path/sv01"},
+                  .location_count = 3}},
+        {.name = "/12345678",
+         .memo = 1002,
+         .view = {.state = KEY_UNLINKED,
+                  .generation = UINT64_MAX,
+                  .locations = {"v:3"},
+                  .location_count = 1}},
+        {.name = "/1234567",
+         .memo = 1003,
+         .view = {.state = KEY_LIVE,
+                  .generation = 17,
+                  .md5 = "ffeeddccbbaa99887766554433221100",
+                  .locations = {"v:2", "v:1"},
+                  .location_count = 2}},
     };
-    static const char *const names[] = {"/a", "/a/longer/key", "/12345678", "/1234567"};
 
-    for (size_t i = 0; i < 4; i++) {
-        struct key key = key_of(names[i]);
-        struct record_cache_ticket ticket = ticket_for(names[i]);
-        ticket.memo = 1000 + i;
-        record_cache_put(record_cache, &key, &views[i], &ticket);
+    FOR_EACH (row, rows) {
+        struct key key = key_of(row->name);
+        struct record_cache_ticket ticket = ticket_for(row->name);
+        ticket.memo = row->memo;
+        record_cache_put(record_cache, &key, &row->view, &ticket);
     }
 
-    /* Every field is read back as it was stored. */
-    for (size_t i = 0; i < 4; i++) {
-        struct key key = key_of(names[i]);
+    FOR_EACH (row, rows) {
+        struct key key = key_of(row->name);
         struct record_view view;
         struct record_cache_ticket ticket;
         ck_assert(record_cache_find(record_cache, &key, &view, &ticket));
-        ck_assert(ticket.found && ticket.memo == 1000 + i);
-        ck_assert_int_eq(view.state, views[i].state);
-        ck_assert_int_eq(view.naming, views[i].naming);
-        ck_assert_uint_eq(view.generation, views[i].generation);
-        ck_assert_str_eq(view.md5, views[i].md5);
+
+        ck_assert(ticket.found);
+        ck_assert_uint_eq(ticket.memo, row->memo);
+        ck_assert_int_eq(view.state, row->view.state);
+        ck_assert_int_eq(view.naming, row->view.naming);
+        ck_assert_uint_eq(view.generation, row->view.generation);
+        ck_assert_str_eq(view.md5, row->view.md5);
+        ck_assert_uint_eq(view.location_count, row->view.location_count);
+        for (size_t i = 0; i < view.location_count; i++)
+            ck_assert_str_eq(view.locations[i], row->view.locations[i]);
+
+        /* The cache also supplies the two directories in the path of the key's files. */
         unsigned char dirs[2];
         ck_assert_int_eq(name_dirs(&key, dirs), ST_OK);
-        ck_assert(view.has_dirs && memcmp(view.dirs, dirs, sizeof dirs) == 0);
-        ck_assert_uint_eq(view.location_count, views[i].location_count);
-        for (size_t j = 0; j < view.location_count; j++)
-            ck_assert_str_eq(view.locations[j], views[i].locations[j]);
+        ck_assert(view.has_dirs);
+        ck_assert_mem_eq(view.dirs, dirs, sizeof dirs);
     }
 
     ck_assert_str_eq(cached_location("/b"), "");
@@ -152,8 +178,10 @@ START_TEST(the_largest_record_is_kept)
     }
 
     for (unsigned i = 0; i < 3000; i++) { /* This is more than the cache holds. */
-        (void)snprintf(key.bytes + 1, 16, "%07u", i);
-        key.bytes[8] = 'k';
+        char digits[16];
+        int len = snprintf(digits, sizeof digits, "%07u", i);
+        memcpy(key.bytes + 1, digits, (size_t)len); /* This makes each key different. */
+
         ck_assert(!record_cache_find(record_cache, &key, &view, &ticket));
         record_cache_put(record_cache, &key, &view, &ticket);
         ck_assert(record_cache_find(record_cache, &key, &view, &ticket));
@@ -169,7 +197,7 @@ START_TEST(a_memo_is_added_only_to_the_record_that_was_read)
     struct record_view view;
     struct record_cache_ticket ticket;
 
-    keep("/a", "v:1");
+    offer_record("/a", "v:1");
     ck_assert(record_cache_find(record_cache, &key, &view, &ticket));
     ck_assert_uint_eq(ticket.memo, 0);
 
@@ -180,9 +208,9 @@ START_TEST(a_memo_is_added_only_to_the_record_that_was_read)
     ck_assert_uint_eq(ticket.memo, 7);
 
     /* The memo of an older version is not applied to the new version. */
-    record_cache_changing(record_cache, "/a", 2);
-    record_cache_changed(record_cache);
-    keep("/a", "v:2");
+    begin_change("/a");
+    end_changes();
+    offer_record("/a", "v:2");
     ticket.memo = 8;
     record_cache_put(record_cache, &key, &view, &ticket);
     ck_assert(record_cache_find(record_cache, &key, &view, &ticket));
@@ -193,16 +221,21 @@ END_TEST
 
 START_TEST(a_key_is_not_cached_while_it_changes)
 {
-    keep("/a", "v:1");
-    keep("/b", "v:1");
-    record_cache_changing(record_cache, "/a", 2);
+    offer_record("/a", "v:1");
+    offer_record("/b", "v:1");
+
+    /* The start of the change removes only its own key. */
+    begin_change("/a");
     ck_assert_str_eq(cached_location("/a"), "");
     ck_assert_str_eq(cached_location("/b"), "v:1");
-    keep("/a", "v:1"); /* The index may still return the old record. */
+
+    /* The index may still return the old record, which the cache refuses. */
+    offer_record("/a", "v:1");
     ck_assert_str_eq(cached_location("/a"), "");
-    record_cache_changed(record_cache);
+    end_changes();
     ck_assert_str_eq(cached_location("/a"), "");
-    keep("/a", "v:2");
+
+    offer_record("/a", "v:2");
     ck_assert_str_eq(cached_location("/a"), "v:2");
 }
 END_TEST
@@ -210,89 +243,91 @@ END_TEST
 START_TEST(a_read_from_before_a_change_is_not_cached)
 {
     struct record_cache_ticket before = ticket_for("/a");
-    record_cache_changing(record_cache, "/a", 2);
-    struct record_cache_ticket amidst = ticket_for("/a");
+    begin_change("/a");
+    struct record_cache_ticket during = ticket_for("/a");
 
     /* A read from before the change is not cached while the change is in progress. */
-    keep_with("/a", "v:1", &before);
+    offer_with_ticket("/a", "v:1", &before);
     ck_assert_str_eq(cached_location("/a"), "");
 
     /* After the change, no read from before its end is cached. */
-    record_cache_changed(record_cache);
-    keep_with("/a", "v:1", &before);
+    end_changes();
+    offer_with_ticket("/a", "v:1", &before);
     ck_assert_str_eq(cached_location("/a"), "");
-    keep_with("/a", "v:1", &amidst);
+    offer_with_ticket("/a", "v:1", &during);
     ck_assert_str_eq(cached_location("/a"), "");
 
-    keep("/a", "v:2");
-    keep_with("/a", "v:1", &before); /* It does not replace a newer record either. */
+    offer_record("/a", "v:2");
+    offer_with_ticket("/a", "v:1", &before); /* It does not replace a newer record either. */
     ck_assert_str_eq(cached_location("/a"), "v:2");
 }
 END_TEST
 
 START_TEST(a_clear_removes_every_record)
 {
-    uint64_t hits;
-    uint64_t misses;
-    uint64_t keys;
+    enum { FILLED = 1000 };
     char name[32];
-
     struct record_cache_ticket before = ticket_for("/b");
-    for (int i = 0; i < 1000; i++) {
+    for (int i = 0; i < FILLED; i++) {
         (void)snprintf(name, sizeof name, "/key/%d", i);
-        keep(name, "v:1");
+        offer_record(name, "v:1");
     }
 
     /* A clear removes every record, and refuses earlier reads. */
     record_cache_clear(record_cache);
-    keep_with("/b", "v:1", &before);
+    offer_with_ticket("/b", "v:1", &before);
     ck_assert_str_eq(cached_location("/b"), "");
-    for (int i = 0; i < 1000; i++) {
+    for (int i = 0; i < FILLED; i++) {
         (void)snprintf(name, sizeof name, "/key/%d", i);
         ck_assert_str_eq(cached_location(name), "");
     }
 
     /* The 1,000 keys and "/b" have each missed twice: before the clear, and after it. */
+    const uint64_t names = FILLED + 1;
+    uint64_t hits, misses, keys;
     record_cache_counters(record_cache, &hits, &misses, &keys);
     ck_assert_uint_eq(hits, 0);
-    ck_assert_uint_eq(misses, 2002);
+    ck_assert_uint_eq(misses, 2 * names);
     ck_assert_uint_eq(keys, 0);
 
     /* The cache still works. */
-    keep("/b", "v:2");
+    offer_record("/b", "v:2");
     ck_assert_str_eq(cached_location("/b"), "v:2");
 }
 END_TEST
 
-/* The cache holds a third of these 100,000 keys. A hundred of them are read again and again, and
- * later another hundred. */
-START_TEST(it_keeps_what_is_asked_for_in_bounded_memory)
+/* The cache holds a third of these 100,000 keys. They are added in two halves, and the first
+ * hundred keys of the current half are read again and again. */
+START_TEST(frequently_read_keys_stay_cached_while_others_are_evicted)
 {
-    enum { ALL = 100000, HOT = 100 };
-    uint64_t hits;
-    uint64_t misses;
-    uint64_t keys;
-    char name[32];
+    enum { ALL = 100000, HALF = ALL / 2, HOT = 100, CHANGED_EVERY = 7 };
+    static const char *const locations[] = {"v:2", "v:1"}; /* The keys alternate between these. */
 
     for (int i = 0; i < ALL; i++) {
+        char name[32];
         (void)snprintf(name, sizeof name, "/bench/%010d", i);
-        keep(name, i % 2 ? "v:1" : "v:2");
-        if (i % 7 == 0) {
-            record_cache_changing(record_cache, name, strlen(name));
-            record_cache_changed(record_cache);
+        offer_record(name, locations[i % 2]);
+        if (i % CHANGED_EVERY == 0) { /* This removes the key again. */
+            begin_change(name);
+            end_changes();
         }
 
-        /* The frequently read keys are never evicted. The check skips those that have not been
-         * added yet, and every seventh key, which the change above has removed. */
-        int hot = (i < ALL / 2 ? 0 : ALL / 2) + i % HOT;
-        (void)snprintf(name, sizeof name, "/bench/%010d", hot);
-        if (i % (ALL / 2) >= HOT && hot % 7)
-            ck_assert_str_eq(cached_location(name), hot % 2 ? "v:1" : "v:2");
+        int first_of_half = i / HALF * HALF;
+        int hot = first_of_half + i % HOT;
+        bool hot_keys_were_added = i >= first_of_half + HOT;
+        bool was_removed = hot % CHANGED_EVERY == 0;
+        if (hot_keys_were_added && !was_removed) {
+            (void)snprintf(name, sizeof name, "/bench/%010d", hot);
+            ck_assert_str_eq(cached_location(name), locations[hot % 2]);
+        }
     }
 
+    /* The cache is well filled, but has no more keys than fit into its memory. */
+    const uint64_t least_bytes_per_key = 48;
+    uint64_t hits, misses, keys;
     record_cache_counters(record_cache, &hits, &misses, &keys);
     ck_assert_uint_gt(keys, 10000);
-    ck_assert_uint_lt(keys, CACHE_BYTES / 48);
+    ck_assert_uint_lt(keys, CACHE_BYTES / least_bytes_per_key);
 }
 END_TEST
 
@@ -302,18 +337,19 @@ START_TEST(one_ticket_caches_only_unchanged_keys)
     struct record_cache_ticket ticket;
     struct record_view view = view_of("v:1");
 
-    record_cache_changing(record_cache, "/before", 7);
-    record_cache_changed(record_cache);
-    const struct record_cache_ticket of_all = {.time = record_cache_now(record_cache), .memo = 5};
-    record_cache_changing(record_cache, "/changed", 8);
-    record_cache_changed(record_cache);
-    record_cache_changing(record_cache, "/changing", 9);
+    begin_change("/before");
+    end_changes();
+    const struct record_cache_ticket shared_ticket = {.time = record_cache_now(record_cache),
+                                                      .memo = 5};
+    begin_change("/changed");
+    end_changes();
+    begin_change("/changing");
 
-    keep_with("/before", "v:1", &of_all);
-    keep_with("/changed", "v:1", &of_all);
-    keep_with("/changing", "v:1", &of_all);
-    record_cache_changed(record_cache);
-    keep_with("/changing", "v:1", &of_all);
+    offer_with_ticket("/before", "v:1", &shared_ticket);
+    offer_with_ticket("/changed", "v:1", &shared_ticket);
+    offer_with_ticket("/changing", "v:1", &shared_ticket);
+    end_changes();
+    offer_with_ticket("/changing", "v:1", &shared_ticket);
 
     /* Only the key that has not changed since the ticket is cached. */
     ck_assert_str_eq(cached_location("/changed"), "");
@@ -324,35 +360,45 @@ START_TEST(one_ticket_caches_only_unchanged_keys)
 }
 END_TEST
 
-/* Keys of any length are added, read, changed and removed. Whatever the cache returns must be
- * right. */
+/* Returns a key of 8 to 104 bytes. Every eleventh key is up to ten times as long. */
+static struct key key_of_varying_length(unsigned number)
+{
+    size_t padding = number % 97;
+    if (number % 11 == 0)
+        padding *= 10;
+    struct key key = {.len = 8 + padding};
+    memset(key.bytes, 'k', key.len);
+    (void)snprintf(key.bytes, 8, "/%06u", number % 1000000);
+    return key;
+}
+
+/* Random keys are read, and every fifth step changes one. The cache must never return an old
+ * generation. */
 START_TEST(entries_of_any_length_share_the_memory)
 {
     enum { NAMES = 20000, STEPS = 400000 };
     static uint32_t versions[NAMES];
+    memset(versions, 0, sizeof versions);
     uint64_t random = 1;
     unsigned found = 0;
-    memset(versions, 0, sizeof versions);
 
     for (unsigned i = 0; i < STEPS; i++) {
-        random = random * 6364136223846793005 + 1442695040888963407;
-        unsigned n = (unsigned)(random >> 33) % NAMES;
-        struct key key = {.len = 8 + n % 97 * (n % 11 == 0 ? 10 : 1)};
+        random = random * 6364136223846793005 + 1442695040888963407; /* Knuth's generator. */
+        unsigned number = (unsigned)(random >> 33) % NAMES;
+        struct key key = key_of_varying_length(number);
         struct record_view view;
         struct record_cache_ticket ticket;
-        memset(key.bytes, 'k', key.len);
-        (void)snprintf(key.bytes, 8, "/%06u", n);
 
         if (i % 5 == 0) {
             record_cache_changing(record_cache, key.bytes, key.len);
-            versions[n]++;
-            record_cache_changed(record_cache);
+            versions[number]++;
+            end_changes();
         } else if (record_cache_find(record_cache, &key, &view, &ticket)) {
-            ck_assert_uint_eq(view.generation, versions[n]);
+            ck_assert_uint_eq(view.generation, versions[number]);
             found++;
         } else {
             view = view_of("v:1");
-            view.generation = versions[n];
+            view.generation = versions[number];
             record_cache_put(record_cache, &key, &view, &ticket);
         }
     }
@@ -366,12 +412,12 @@ END_TEST
 
 enum { KEYS = 64, ROUNDS = 20000 };
 
-/* A fake index, in which each key has a rising number. `now` is the stored number, `told` is the
- * last that the writer has acknowledged, and `seen` is the highest that a reader has got. */
+/* A fake index, in which each key has a rising number. `stored` is that number, `acknowledged` is
+ * the last that the writer has acknowledged, and `seen` is the highest that a reader has got. */
 static struct {
-    _Atomic uint64_t now, told, seen;
+    _Atomic uint64_t stored, acknowledged, seen;
 } numbers[KEYS];
-static _Atomic bool over;
+static _Atomic bool writer_is_done;
 
 static struct key number_key(size_t i)
 {
@@ -389,7 +435,7 @@ static uint64_t read_number(size_t i)
     if (record_cache_find(record_cache, &key, &view, &ticket))
         return view.generation;
     view = view_of("v:1");
-    view.generation = atomic_load(&numbers[i].now);
+    view.generation = atomic_load(&numbers[i].stored);
     if (i % 4 == 0)
         (void)sched_yield(); /* Some reads of the index are slow. */
     record_cache_put(record_cache, &key, &view, &ticket);
@@ -408,11 +454,13 @@ static void note_seen(size_t i, uint64_t found)
 static void *read_numbers(void *arg)
 {
     uint64_t *stale = arg;
-    for (size_t i = 0; !atomic_load(&over); i = (i * 5 + 1) % KEYS) {
-        uint64_t told = atomic_load(&numbers[i].told);
+    /* The loop visits all keys in a scattered order. */
+    for (size_t i = 0; !atomic_load(&writer_is_done); i = (i * 5 + 1) % KEYS) {
+        uint64_t acknowledged = atomic_load(&numbers[i].acknowledged);
         uint64_t seen = atomic_load(&numbers[i].seen);
         uint64_t found = read_number(i);
-        *stale += found < told || found < seen;
+        if (found < acknowledged || found < seen)
+            (*stale)++;
         note_seen(i, found);
     }
     return NULL;
@@ -420,36 +468,42 @@ static void *read_numbers(void *arg)
 
 START_TEST(no_concurrent_reader_gets_an_outdated_record)
 {
-    pthread_t readers[3];
-    uint64_t stale[3] = {0};
-    for (size_t i = 0; i < KEYS; i++)
-        numbers[i].now = numbers[i].told = numbers[i].seen = 1;
-    atomic_store(&over, false);
+    enum { READERS = 3, KEYS_PER_CHANGE = 3 };
+    for (size_t i = 0; i < KEYS; i++) {
+        numbers[i].stored = 1;
+        numbers[i].acknowledged = 1;
+        numbers[i].seen = 1;
+    }
+    atomic_store(&writer_is_done, false);
 
-    for (size_t i = 0; i < 3; i++)
+    pthread_t readers[READERS];
+    uint64_t stale[READERS] = {0};
+    for (size_t i = 0; i < READERS; i++)
         ck_assert_int_eq(pthread_create(&readers[i], NULL, read_numbers, &stale[i]), 0);
 
+    /* The writer announces a change of several keys, stores them, and then acknowledges them. */
     for (size_t round = 0; round < ROUNDS; round++) {
-        size_t first = round * 7 % KEYS; /* Several keys change together. */
-        for (size_t i = first; i < first + 3; i++) {
+        size_t first = round * 7 % KEYS;
+        size_t end = first + KEYS_PER_CHANGE;
+        for (size_t i = first; i < end; i++) {
             struct key key = number_key(i % KEYS);
             record_cache_changing(record_cache, key.bytes, key.len);
         }
-        for (size_t i = first; i < first + 3; i++)
-            atomic_fetch_add(&numbers[i % KEYS].now, 1);
+        for (size_t i = first; i < end; i++)
+            atomic_fetch_add(&numbers[i % KEYS].stored, 1);
         record_cache_changed(record_cache);
-        for (size_t i = first; i < first + 3; i++)
-            atomic_fetch_add(&numbers[i % KEYS].told, 1);
+        for (size_t i = first; i < end; i++)
+            atomic_fetch_add(&numbers[i % KEYS].acknowledged, 1);
     }
 
     /* No reader has seen an outdated number, and the cache ends up current. */
-    atomic_store(&over, true);
-    for (size_t i = 0; i < 3; i++) {
+    atomic_store(&writer_is_done, true);
+    for (size_t i = 0; i < READERS; i++) {
         ck_assert_int_eq(pthread_join(readers[i], NULL), 0);
         ck_assert_uint_eq(stale[i], 0);
     }
     for (size_t i = 0; i < KEYS; i++)
-        ck_assert_uint_eq(read_number(i), atomic_load(&numbers[i].now));
+        ck_assert_uint_eq(read_number(i), atomic_load(&numbers[i].stored));
 }
 END_TEST
 
@@ -461,12 +515,13 @@ int main(void)
                                   a_key_is_not_cached_while_it_changes,
                                   a_read_from_before_a_change_is_not_cached,
                                   a_clear_removes_every_record,
-                                  it_keeps_what_is_asked_for_in_bounded_memory,
+                                  frequently_read_keys_stay_cached_while_others_are_evicted,
                                   one_ticket_caches_only_unchanged_keys,
                                   entries_of_any_length_share_the_memory,
                                   no_concurrent_reader_gets_an_outdated_record,
                                   NULL};
     Suite *suite = suite_create("master_record_cache");
-    tcase_add_checked_fixture(suite_case(suite, "record_cache", tests), setup, teardown);
+    TCase *tcase = suite_case(suite, "record_cache", tests);
+    tcase_add_checked_fixture(tcase, setup, teardown);
     return suite_run(suite);
 }
