@@ -22,16 +22,16 @@
 
 #define ID "0123456789abcdef0123456789abcdef"
 /* A report has its abilities between these two texts. The first shards sent no `buckets`. */
-#define BEFORE(buckets)                                                                            \
+#define REPORT_HEAD(buckets)                                                                       \
     "{\"roll\":1,\"owning\":2" buckets ",\"store\":\"" ID "\",\"id\":\"" ID "\","                  \
     "\"address\":\"b:1\",\"settings\":\"\",\"group\":true,\"writes\":true,\"astray\":false,"       \
     "\"ready\":true"
-#define AFTER                                                                                      \
+#define REPORT_TAIL                                                                                \
     ",\n\"map\":{\"format\":1,\"number\":1,\"last\":2,\"joins\":0,\"leaves\":0,\"since\":3,"       \
     "\"self\":2,\"standing\":0,\"passed\":0,\"moved\":0,\"given\":\"\",\"sent\":\"\","             \
     "\"settings\":\"\",\"shards\":[\n{\"name\":2,\"life\":4,\"id\":\"" ID "\","                    \
     "\"masters\":\"b:1\",\"taken\":\"\"}]}}"
-#define REPORT(members) BEFORE(",\"buckets\":5") members AFTER
+#define REPORT(members) REPORT_HEAD(",\"buckets\":5") members REPORT_TAIL
 
 #define POSITION_1_3 "7 versions leases skips deposits fragments"
 #define POSITION_1_5 POSITION_1_3 " conditions if-match client-keys"
@@ -55,23 +55,69 @@ static const struct release {
     const char *allowed; /* The result of allowed_features(), both for a cluster and for a shard. */
     bool has_reserve;    /* The report announces ABILITY_KEY_RESERVE. */
 } releases[] = {
-    {"78e279e and d0d497b", "7", BEFORE("") AFTER, 0, "", false},
-    {"d51e1cb", "7 versions", REPORT(",\"versions\":true"), ABILITY_VERSIONS, "", false},
-    {"86706ca", "7 versions leases", REPORT(",\"versions\":true"), IN_LOG_1_0, "", false},
-    {"48906a19 (1.1.0)", "7 versions leases", REPORT(",\"versions\":true"), IN_LOG_1_0, "", false},
-    {"bcd1197c (1.3.0)", POSITION_1_3, REPORT(MEMBERS_1_3), IN_LOG_1_3, "fragments ", false},
-    {"7081097b (1.4.0)", POSITION_1_3 " conditions", REPORT(MEMBERS_1_3 ",\"conditions\":true"),
-     IN_LOG_1_3, "fragments policies-1.4 ", false},
-    {"4fd1e56f (1.5.0)", POSITION_1_5, REPORT(MEMBERS_1_5), IN_LOG_1_3, ALLOWED_1_5, false},
-    {"dd3da6e7 (1.6.0)", POSITION_1_5, REPORT(MEMBERS_1_5 ",\"key_reserve\":true"), IN_LOG_1_3,
-     ALLOWED_1_5, true},
-    {"this release", POSITION_1_7, REPORT(MEMBERS_1_7), IN_LOG_1_3, ALLOWED_1_7, true},
-    {"a later release", POSITION_1_5 " new",
-     REPORT(MEMBERS_1_5 ",\"key_reserve\":true,\"new\":true"), IN_LOG_1_3, ALLOWED_1_5, true},
-    {"similar names", "7 versions2 no-fragments", REPORT(",\"versions\":false,\"fragments\":1"), 0,
-     "", false},
-    {"if-match without conditions", "7 if-match client-keys",
-     REPORT(",\"client_keys\":true,\"if_match\":true"), 0, "", false},
+    {.name = "78e279e and d0d497b",
+     .position = "7",
+     .report = REPORT_HEAD("") REPORT_TAIL,
+     .in_log = 0,
+     .allowed = ""},
+    {.name = "d51e1cb",
+     .position = "7 versions",
+     .report = REPORT(",\"versions\":true"),
+     .in_log = ABILITY_VERSIONS,
+     .allowed = ""},
+    {.name = "86706ca",
+     .position = "7 versions leases",
+     .report = REPORT(",\"versions\":true"),
+     .in_log = IN_LOG_1_0,
+     .allowed = ""},
+    {.name = "48906a19 (1.1.0)",
+     .position = "7 versions leases",
+     .report = REPORT(",\"versions\":true"),
+     .in_log = IN_LOG_1_0,
+     .allowed = ""},
+    {.name = "bcd1197c (1.3.0)",
+     .position = POSITION_1_3,
+     .report = REPORT(MEMBERS_1_3),
+     .in_log = IN_LOG_1_3,
+     .allowed = "fragments "},
+    {.name = "7081097b (1.4.0)",
+     .position = POSITION_1_3 " conditions",
+     .report = REPORT(MEMBERS_1_3 ",\"conditions\":true"),
+     .in_log = IN_LOG_1_3,
+     .allowed = "fragments policies-1.4 "},
+    {.name = "4fd1e56f (1.5.0)",
+     .position = POSITION_1_5,
+     .report = REPORT(MEMBERS_1_5),
+     .in_log = IN_LOG_1_3,
+     .allowed = ALLOWED_1_5},
+    {.name = "dd3da6e7 (1.6.0)",
+     .position = POSITION_1_5,
+     .report = REPORT(MEMBERS_1_5 ",\"key_reserve\":true"),
+     .in_log = IN_LOG_1_3,
+     .allowed = ALLOWED_1_5,
+     .has_reserve = true},
+    {.name = "this release",
+     .position = POSITION_1_7,
+     .report = REPORT(MEMBERS_1_7),
+     .in_log = IN_LOG_1_3,
+     .allowed = ALLOWED_1_7,
+     .has_reserve = true},
+    {.name = "a later release",
+     .position = POSITION_1_5 " new",
+     .report = REPORT(MEMBERS_1_5 ",\"key_reserve\":true,\"new\":true"),
+     .in_log = IN_LOG_1_3,
+     .allowed = ALLOWED_1_5,
+     .has_reserve = true},
+    {.name = "similar names",
+     .position = "7 versions2 no-fragments",
+     .report = REPORT(",\"versions\":false,\"fragments\":1"),
+     .in_log = 0,
+     .allowed = ""},
+    {.name = "if-match without conditions",
+     .position = "7 if-match client-keys",
+     .report = REPORT(",\"client_keys\":true,\"if_match\":true"),
+     .in_log = 0,
+     .allowed = ""},
 };
 
 static struct config config = {.client_keys = true};
@@ -92,7 +138,8 @@ static const char *allowed_features(struct master *master)
 {
     static struct buf names;
     buf_clear(&names);
-    ck_assert(old_servers_allow_policy(master, 0, why));
+    const unsigned no_abilities = 0; /* A policy that needs none is always allowed. */
+    ck_assert(old_servers_allow_policy(master, no_abilities, why));
 
     if (old_servers_allow_fragments(master, why))
         buf_adds(&names, "fragments ");
@@ -109,7 +156,7 @@ static const char *allowed_features(struct master *master)
     return buf_text(&names);
 }
 
-static struct shard_report parse(const char *text)
+static struct shard_report parse_report(const char *text)
 {
     struct shard_report report;
     SCOPED_JSON *json = json_parse(text, strlen(text), NULL);
@@ -121,7 +168,7 @@ static struct shard_report parse(const char *text)
 static void expect_report(unsigned abilities, const char *expected)
 {
     SCOPED_BUF text = BUF_INIT;
-    struct shard_report report = parse(REPORT(""));
+    struct shard_report report = parse_report(REPORT(""));
     report.abilities = abilities;
 
     json_begin(&text);
@@ -135,6 +182,7 @@ START_TEST(a_cluster_uses_what_its_oldest_master_announces)
 {
     static struct cluster cluster;
     static struct master master = {.config = &config, .cluster = &cluster};
+
     FOR_EACH (row, releases) {
         cluster.abilities = abilities_read_words(row->position);
         ck_row((cluster.abilities & IN_LOG_1_3) == row->in_log);
@@ -145,22 +193,29 @@ END_TEST
 
 START_TEST(a_store_uses_what_its_oldest_shard_announces)
 {
+    enum { NO_SHARD = 0, THIS_SHARD = 1, REPORTING_SHARD = 2 };
     static struct peer peer;
     static struct shards shards = {
         .active = true, .lock = PTHREAD_RWLOCK_INITIALIZER, .peers = &peer};
     static struct master master = {.config = &config, .shards = &shards};
+
     FOR_EACH (row, releases) {
-        struct shard_report report = parse(row->report);
-        peer_status_from_report(&peer.status, &report, 1);
+        struct shard_report report = parse_report(row->report);
+        peer_status_from_report(&peer.status, &report, THIS_SHARD);
         shards.map = report.map;
-        shards.map->self = 1; /* This master is shard 1, and the report is from shard 2. */
+        shards.map->self = THIS_SHARD;
 
         ck_row(!strcmp(allowed_features(&master), row->allowed));
-        /* old_servers_check() succeeds if every server supports versions. The next call returns the
-         * number of a shard that lacks the ability, or 0. */
-        ck_row(!old_servers_check(&master, why) == !!(row->in_log & ABILITY_VERSIONS));
-        ck_row(old_servers_shard_without(&master, ABILITY_KEY_RESERVE) ==
-               (row->has_reserve ? 0 : 2));
+
+        bool announces_versions = (row->in_log & ABILITY_VERSIONS) != 0;
+        bool allows_versions = old_servers_check(&master, why) == ST_OK;
+        ck_row(allows_versions == announces_versions);
+
+        unsigned shard_without_reserve = old_servers_shard_without(&master, ABILITY_KEY_RESERVE);
+        if (row->has_reserve)
+            ck_row(shard_without_reserve == NO_SHARD);
+        else
+            ck_row(shard_without_reserve == REPORTING_SHARD);
         free(report.map);
     }
 }
@@ -188,23 +243,26 @@ START_TEST(this_release_sends_the_same_bytes_as_earlier_ones)
 }
 END_TEST
 
-/* The cluster has announced nothing. A row's name is the text that the refusal must contain. */
 START_TEST(a_refusal_names_the_last_release_that_is_too_old)
 {
     static const struct {
-        const char *name;
         unsigned needed;
+        const char *part_of_message;
     } rows[] = {
-        {"after 1.2.0 ", ABILITY_FRAGMENTS},
-        {"after 1.3.0 ", ABILITY_POLICIES_1_4},
-        {"after 1.4.0 ", ABILITY_GROUPS},
-        {"after 1.4.0 ", ABILITY_POLICIES_1_4 | ABILITY_POLICIES_1_5},
+        {ABILITY_FRAGMENTS, "after 1.2.0 "},
+        {ABILITY_POLICIES_1_4, "after 1.3.0 "},
+        {ABILITY_GROUPS, "after 1.4.0 "},
+        {ABILITY_POLICIES_1_4 | ABILITY_POLICIES_1_5, "after 1.4.0 "},
     };
-
-    static struct cluster cluster;
+    static struct cluster cluster = {.abilities = 0};
     static struct master master = {.cluster = &cluster};
-    FOR_EACH (row, rows)
-        ck_row(!old_servers_allow(&master, row->needed, "it", why) && strstr(why, row->name));
+
+    FOR_EACH (row, rows) {
+        bool allowed = old_servers_allow(&master, row->needed, "it", why);
+
+        ck_assert_msg(!allowed, "%s", row->part_of_message);
+        ck_assert_msg(strstr(why, row->part_of_message), "%s", why);
+    }
 }
 END_TEST
 

@@ -14,10 +14,14 @@
 
 enum { KEYS = 1000, ROUND_MS = 1000, MINUTE = 60 /* in rounds */ };
 
+/* Each kind of failure gets six probes before the pause has reached a minute. */
+enum { KINDS_OF_FAILURE = 2, EARLY_PROBES = 6 };
+
 static struct attempts *attempts;
-static uint64_t now, fingerprint;
-static enum attempt_result results[KEYS];
-static unsigned tries[KEYS];
+static uint64_t now;                      /* The fake clock, in milliseconds. */
+static uint64_t fingerprint;              /* All keys share it. */
+static enum attempt_result results[KEYS]; /* How an attempt for each key ends. */
+static unsigned tries[KEYS];              /* The number of attempts for each key so far. */
 
 static struct key key_numbered(unsigned number)
 {
@@ -30,7 +34,7 @@ static struct key key_numbered(unsigned number)
 static unsigned run_rounds(unsigned rounds, unsigned keys)
 {
     unsigned count = 0;
-    for (; rounds--; now += ROUND_MS) {
+    for (unsigned round = 0; round < rounds; round++) {
         attempts_begin_round(attempts, now);
         for (unsigned i = 0; i < keys; i++) {
             const struct key key = key_numbered(i);
@@ -42,6 +46,7 @@ static unsigned run_rounds(unsigned rounds, unsigned keys)
             count++;
         }
         attempts_end_round(attempts);
+        now += ROUND_MS;
     }
     return count;
 }
@@ -58,18 +63,24 @@ static void make_all_keys_wait(void)
     results[KEYS - 1] = ATTEMPT_ERROR;
     ck_assert_uint_eq(run_rounds(ATTEMPTS_MAX, KEYS), (size_t)ATTEMPTS_MAX * KEYS);
 
-    /* Each kind of failure gets six probes, after 1 + 2 + 4 + 8 + 16 + 32 = 63 seconds. */
-    ck_assert_uint_eq(run_rounds(63, KEYS), 12);
+    unsigned probes = run_rounds(1 + 2 + 4 + 8 + 16 + 32, KEYS);
+    ck_assert_uint_eq(probes, (size_t)KINDS_OF_FAILURE * EARLY_PROBES);
 }
 
 START_TEST(each_kind_of_failure_gets_one_probe_a_minute)
 {
+    enum { MINUTES = 3 };
     make_all_keys_wait();
-    ck_assert_uint_eq(run_rounds(3 * MINUTE, KEYS), 6);
 
-    /* The 6 + 3 probes of the blocked keys have gone to the first nine of them. */
-    for (unsigned i = 0; i < KEYS - 1; i++)
-        ck_assert_uint_eq(tries[i], ATTEMPTS_MAX + (i < 9));
+    unsigned probes = run_rounds(MINUTES * MINUTE, KEYS);
+
+    ck_assert_uint_eq(probes, (size_t)KINDS_OF_FAILURE * MINUTES);
+    /* The blocked keys take turns, so the first of them have had one probe each. */
+    const unsigned probed_keys = EARLY_PROBES + MINUTES;
+    for (unsigned i = 0; i < probed_keys; i++)
+        ck_assert_uint_eq(tries[i], ATTEMPTS_MAX + 1);
+    for (unsigned i = probed_keys; i < KEYS - 1; i++)
+        ck_assert_uint_eq(tries[i], ATTEMPTS_MAX);
     attempts_free(attempts);
 }
 END_TEST
@@ -77,31 +88,67 @@ END_TEST
 START_TEST(a_successful_probe_ends_all_waits)
 {
     make_all_keys_wait();
+
     results[KEYS - 1] = ATTEMPT_PROGRESS;
     run_rounds(MINUTE + 1, KEYS);
+
+    /* A key in the middle is tried again, although its turn as a probe is hours away. */
     ck_assert_uint_gt(tries[KEYS / 2], ATTEMPTS_MAX);
     attempts_free(attempts);
 }
 END_TEST
 
-START_TEST(a_change_ends_the_wait)
+START_TEST(no_key_is_tried_between_probes_if_nothing_changes)
 {
-    /* The number of keys that are tried after each of the changes below. */
-    static const unsigned expected[] = {0, 1, KEYS, KEYS, KEYS - 10};
-    const struct key key = key_numbered(7);
     make_all_keys_wait();
 
-    /* Change nothing, retry one key, change the retry fingerprint, clear all, or remove keys. */
-    if (_i == 1)
-        attempts_retry(attempts, &key);
-    else if (_i == 2)
-        fingerprint++;
-    else if (_i == 3)
-        attempts_clear(attempts);
-    else if (_i == 4)
-        run_rounds(1, 10); /* The other keys have left the queue. */
+    ck_assert_uint_eq(run_rounds(1, KEYS), 0);
+    attempts_free(attempts);
+}
+END_TEST
 
-    ck_assert_uint_eq(run_rounds(1, KEYS), expected[_i]);
+START_TEST(a_retry_ends_the_wait_of_one_key)
+{
+    make_all_keys_wait();
+
+    const struct key key = key_numbered(7);
+    attempts_retry(attempts, &key);
+
+    ck_assert_uint_eq(run_rounds(1, KEYS), 1);
+    attempts_free(attempts);
+}
+END_TEST
+
+START_TEST(a_new_fingerprint_ends_the_wait)
+{
+    make_all_keys_wait();
+
+    fingerprint++;
+
+    ck_assert_uint_eq(run_rounds(1, KEYS), KEYS);
+    attempts_free(attempts);
+}
+END_TEST
+
+START_TEST(clearing_the_table_ends_all_waits)
+{
+    make_all_keys_wait();
+
+    attempts_clear(attempts);
+
+    ck_assert_uint_eq(run_rounds(1, KEYS), KEYS);
+    attempts_free(attempts);
+}
+END_TEST
+
+START_TEST(a_key_that_a_round_did_not_offer_no_longer_waits)
+{
+    enum { STILL_OFFERED = 10 };
+    make_all_keys_wait();
+
+    run_rounds(1, STILL_OFFERED);
+
+    ck_assert_uint_eq(run_rounds(1, KEYS), KEYS - STILL_OFFERED);
     attempts_free(attempts);
 }
 END_TEST
@@ -112,15 +159,17 @@ static unsigned count_reads(unsigned rounds)
 {
     const struct key key = key_numbered(0);
     unsigned reads = 0;
-    for (; rounds--; now += ROUND_MS) {
+    for (unsigned round = 0; round < rounds; round++) {
         struct attempt attempt;
         attempts_begin_round(attempts, now);
         if (attempts_begin(attempts, &key, ATTEMPT_REPAIR, fingerprint, &attempt)) {
-            reads += !attempt.corrupt_files;
+            if (!attempt.corrupt_files)
+                reads++;
             attempt.corrupt_files = 1;
             attempts_end(attempts, &attempt, ATTEMPT_BLOCKED, now);
         }
         attempts_end_round(attempts);
+        now += ROUND_MS;
     }
     return reads;
 }
@@ -129,6 +178,8 @@ START_TEST(corrupt_files_are_read_only_once)
 {
     attempts = attempts_new();
     ck_assert_uint_eq(count_reads(ATTEMPTS_MAX), 1);
+
+    /* The probes of the next minute, and of the next day, do not read the files again. */
     ck_assert_uint_eq(count_reads(MINUTE), 0);
     ck_assert_uint_eq(count_reads(24 * 60 * MINUTE), 0);
     attempts_free(attempts);
@@ -139,8 +190,14 @@ int main(void)
 {
     const TTest *const tests[] = {each_kind_of_failure_gets_one_probe_a_minute,
                                   a_successful_probe_ends_all_waits,
-                                  corrupt_files_are_read_only_once, NULL};
+                                  no_key_is_tried_between_probes_if_nothing_changes,
+                                  a_retry_ends_the_wait_of_one_key,
+                                  a_new_fingerprint_ends_the_wait,
+                                  clearing_the_table_ends_all_waits,
+                                  a_key_that_a_round_did_not_offer_no_longer_waits,
+                                  corrupt_files_are_read_only_once,
+                                  NULL};
     Suite *suite = suite_create("master_attempts");
-    tcase_add_loop_test(suite_case(suite, "attempts", tests), a_change_ends_the_wait, 0, 5);
+    suite_case(suite, "attempts", tests);
     return suite_run(suite);
 }

@@ -8,6 +8,7 @@
 #include "common/format/index_keys.h"
 #include "master/repair/audit/audit_position.h"
 #include "tests/unit/master/index/index_fixture.h"
+#include "tests/unit/rows.h"
 
 static void open_index(void)
 {
@@ -21,51 +22,101 @@ static void setup(void)
     open_index();
 }
 
-/* The ten counters have arbitrary values. The second run also sets the last checked key, with bytes
- * that need escaping. */
+/* Returns a position within a pass. Its ten counters have arbitrary values. */
+static struct audit_position position_after(const char *last_key)
+{
+    struct audit_position position = {.forced = 1,
+                                      .elapsed_ms = 2,
+                                      .wall_ms = 3,
+                                      .keys_done = 0,
+                                      .slice = 5,
+                                      .keys = 6,
+                                      .suspects = 7,
+                                      .files = 8,
+                                      .orphans = 9,
+                                      .skipped = 10,
+                                      .in_pass = true};
+    if (last_key)
+        position.after = key_of(last_key);
+    return position;
+}
+
+static const char *const last_keys[] = {
+    NULL,        /* No key has been checked yet. */
+    "/a b%\xff", /* These bytes need escaping. */
+};
+
+START_TEST(saving_the_position_changes_neither_the_sequence_number_nor_the_digest)
+{
+    const struct audit_position position = position_after(last_keys[_i]);
+    uint64_t keys;
+    uint64_t sequence_before;
+    char digest_before[MD5_HEX + 1];
+    ck_assert_int_eq(index_digest(tested, &sequence_before, &keys, digest_before), ST_OK);
+
+    ck_assert_int_eq(audit_position_save(&position, tested), ST_OK);
+
+    uint64_t sequence_after;
+    char digest_after[MD5_HEX + 1];
+    ck_assert_int_eq(index_digest(tested, &sequence_after, &keys, digest_after), ST_OK);
+    ck_assert_uint_eq(sequence_after, sequence_before);
+    ck_assert_str_eq(digest_after, digest_before);
+}
+END_TEST
+
 START_TEST(the_position_survives_a_restart)
 {
-    struct audit_position saved = {1, 2, 3, 0, 5, 6, 7, 8, 9, 10, .in_pass = true}, loaded;
-    char before[MD5_HEX + 1], after[MD5_HEX + 1];
-    uint64_t sequence, later, keys;
-    if (_i)
-        saved.after = key_of("/a b%\xff");
-
-    /* Saving the position changes neither the sequence number nor the digest. */
-    ck_assert_int_eq(index_digest(tested, &sequence, &keys, before), ST_OK);
+    const struct audit_position saved = position_after(last_keys[_i]);
     ck_assert_int_eq(audit_position_save(&saved, tested), ST_OK);
-    ck_assert_int_eq(index_digest(tested, &later, &keys, after), ST_OK);
-    ck_assert(sequence == later && strcmp(before, after) == 0);
 
     close_index();
     open_index();
+
+    struct audit_position loaded;
     audit_position_load(&loaded, tested);
     ck_assert(loaded.in_pass);
-    ck_assert_mem_eq(&loaded, &saved, offsetof(struct audit_position, after));
+    const size_t size_of_counters = offsetof(struct audit_position, after);
+    ck_assert_mem_eq(&loaded, &saved, size_of_counters);
     ck_assert_str_eq(loaded.after.bytes, saved.after.bytes);
+}
+END_TEST
 
-    /* The end of a pass is saved too. */
+START_TEST(the_end_of_a_pass_replaces_the_saved_position)
+{
+    struct audit_position saved = position_after(last_keys[_i]);
+    ck_assert_int_eq(audit_position_save(&saved, tested), ST_OK);
+    close_index();
+    open_index();
+
     saved.in_pass = false;
     ck_assert_int_eq(audit_position_save(&saved, tested), ST_OK);
+
+    struct audit_position loaded;
     audit_position_load(&loaded, tested);
     ck_assert(!loaded.in_pass);
 }
 END_TEST
 
+/* A valid text has the format 1, ten counters and a percent-encoded key. The sixth counter is
+ * `keys`, which is 1 here, so that a partly loaded position would show. */
+static const char *const invalid_texts[] = {
+    "2 0 0 0 0 0 1 0 0 0 0 /k",  /* an unknown format */
+    "1 0 0 0 0 0 1",             /* too few counters */
+    "1 0 0 0 0 0 1 0 0 0 0 /%",  /* a malformed escape */
+    "1 0 0 0 0 0 1 0 0 0 -1 /k", /* a negative counter */
+};
+
 START_TEST(an_invalid_position_is_ignored)
 {
-    /* A valid text has the format 1, ten counters and a percent-encoded key. The sixth counter is
-     * `keys`, which is 1 here, so that a partly loaded position would show. */
-    static const char *const texts[] = {
-        "2 0 0 0 0 0 1 0 0 0 0 /k",  /* an unknown format */
-        "1 0 0 0 0 0 1",             /* too few counters */
-        "1 0 0 0 0 0 1 0 0 0 0 /%",  /* a malformed escape */
-        "1 0 0 0 0 0 1 0 0 0 -1 /k", /* a negative counter */
-    };
+    const bool with_sync = false;
+    ck_assert_int_eq(index_save_local(tested, INDEX_AUDIT, "", invalid_texts[_i], with_sync),
+                     ST_OK);
+
     struct audit_position loaded;
-    ck_assert_int_eq(index_save_local(tested, INDEX_AUDIT, "", texts[_i], false), ST_OK);
     audit_position_load(&loaded, tested);
-    ck_assert(!loaded.in_pass && !loaded.keys);
+
+    ck_assert(!loaded.in_pass);
+    ck_assert_uint_eq(loaded.keys, 0);
 }
 END_TEST
 
@@ -74,8 +125,13 @@ int main(void)
     const TTest *const tests[] = {NULL};
     Suite *suite = suite_create("master_audit_position");
     TCase *tcase = suite_case(suite, "position", tests);
-    tcase_add_loop_test(tcase, the_position_survives_a_restart, 0, 2);
-    tcase_add_loop_test(tcase, an_invalid_position_is_ignored, 0, 4);
+    tcase_add_loop_test(tcase,
+                        saving_the_position_changes_neither_the_sequence_number_nor_the_digest, 0,
+                        ROW_COUNT(last_keys));
+    tcase_add_loop_test(tcase, the_position_survives_a_restart, 0, ROW_COUNT(last_keys));
+    tcase_add_loop_test(tcase, the_end_of_a_pass_replaces_the_saved_position, 0,
+                        ROW_COUNT(last_keys));
+    tcase_add_loop_test(tcase, an_invalid_position_is_ignored, 0, ROW_COUNT(invalid_texts));
     tcase_add_checked_fixture(tcase, setup, place_is_removed);
     return suite_run(suite);
 }

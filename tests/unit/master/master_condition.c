@@ -2,7 +2,7 @@
  * The operators and keys of a policy's conditions, with AWS's meaning and with MinIO's.
  *
  * A request is written as "METHOD TARGET", followed by a line for each header, and JSON has single
- * quotes. A result is 'y', 'n', or '?' for undecided, which lets a Deny apply but not an Allow.
+ * quotes. A condition gives YES, NO or UNDECIDED, which lets a Deny apply but not an Allow.
  * `.native` marks a request to larder's own API, which has none of S3's headers.
  */
 #include <stdio.h>
@@ -30,6 +30,10 @@ FAKE(uint64_t, loop_wall_ms, void)
     return 1798761600500; /* Half a second after the start of 2027. */
 }
 
+#define YES       TRUTH_YES
+#define NO        TRUTH_NO
+#define UNDECIDED TRUTH_UNDECIDED
+
 enum dialect { AWS, MINIO };
 
 static bool parse(struct condition *condition, const char *comparison, const char *key,
@@ -45,132 +49,199 @@ static bool parse(struct condition *condition, const char *comparison, const cha
 }
 
 /* Evaluates the condition {comparison: {key: value}} for the request text `sent`, whose other facts
- * are in `request`. Returns 'y' if the condition holds, 'n' if it does not, and '?' if it is
- * undecided. */
-static char judge(enum dialect dialect, const char *comparison, const char *key, const char *value,
-                  const char *sent, struct policy_request request)
+ * are in `request`. */
+static enum truth evaluate(enum dialect dialect, const char *comparison, const char *key,
+                           const char *value, const char *sent, struct policy_request request)
 {
     struct condition condition = {.is_minio = dialect == MINIO, .is_stored = true};
-    struct http_head head;
-    SCOPED_BUF bytes = BUF_INIT, quoted = BUF_INIT;
+    SCOPED_BUF quoted = BUF_INIT;
     buf_addf(&quoted, "'%s'", value);
     ck_assert_msg(parse(&condition, comparison, key, quoted.data), "%s %s", comparison, key);
+
+    struct http_head head;
+    SCOPED_BUF bytes = BUF_INIT;
     parse_request(&head, &bytes, sent);
     request.head = &head;
     request.key = head.path;
     request.len = head.path_len;
     request.tags_len = strlen(or_else(request.tags, ""));
     request.inherited_len = strlen(or_else(request.inherited_tags, ""));
+
     enum truth truth = condition_test(&condition, &request);
     condition_free(&condition);
-    return "n?y"[truth];
+    return truth;
 }
 
 static const struct policy_request listing = {.action = ACTION_ListBucket};
 
-START_TEST(numbers_and_dates_are_compared_exactly)
+/* Each of these names follows "Numeric" or "Date" in an operator. The results are for a request
+ * whose value is smaller than the policy's, equal to it, and so on. */
+static const struct {
+    const char *name;
+    enum truth smaller, equal, greater, absent, malformed;
+} orderings[] = {
+    {"Equals", .smaller = NO, .equal = YES, .greater = NO, .absent = NO, .malformed = UNDECIDED},
+    {"NotEquals", .smaller = YES, .equal = NO, .greater = YES, .absent = YES,
+     .malformed = UNDECIDED},
+    {"LessThan", .smaller = YES, .equal = NO, .greater = NO, .absent = NO, .malformed = UNDECIDED},
+    {"LessThanEquals", .smaller = YES, .equal = YES, .greater = NO, .absent = NO,
+     .malformed = UNDECIDED},
+    {"GreaterThan", .smaller = NO, .equal = NO, .greater = YES, .absent = NO,
+     .malformed = UNDECIDED},
+    {"GreaterThanEquals", .smaller = NO, .equal = YES, .greater = YES, .absent = NO,
+     .malformed = UNDECIDED},
+    {"LessThanIfExists", .smaller = YES, .equal = NO, .greater = NO, .absent = YES,
+     .malformed = UNDECIDED}};
+
+/* Compares the max-keys of the listing `sent` with 10. */
+static enum truth compare_max_keys_with_10(const char *ordering, const char *sent)
 {
-    /* A row has one result for each of these requests. The request's value is smaller than the
-     * policy's, equal, greater, absent, or malformed. */
-    static const char *const requests[] = {"GET /b/?max-keys=9", "GET /b/?max-keys=010",
-                                           "GET /b/?max-keys=11", "GET /b/",
-                                           "GET /b/?max-keys=10x"};
-    static const char *const dates[] = {"2027-01-01T00:00:01Z", "2027-01-01T01:00:00+01:00",
-                                        "2026-12-31T23:59:59Z"};
-    static const struct {
-        const char *name, *results;
-    } rows[] = {{"Equals", "nynn?"},          {"NotEquals", "ynyy?"},
-                {"LessThan", "ynnn?"},        {"LessThanEquals", "yynn?"},
-                {"GreaterThan", "nnyn?"},     {"GreaterThanEquals", "nyyn?"},
-                {"LessThanIfExists", "ynny?"}};
+    char comparison[40];
+    (void)snprintf(comparison, sizeof comparison, "Numeric%s", ordering);
+    return evaluate(AWS, comparison, "s3:max-keys", "10", sent, listing);
+}
 
-    FOR_EACH (row, rows) {
-        char name[40];
-        (void)snprintf(name, sizeof name, "Numeric%s", row->name);
-        FOR_EACH (sent, requests) {
-            ck_assert_msg(judge(AWS, name, "s3:max-keys", "10", *sent, listing) ==
-                              row->results[sent - requests],
-                          "%s: %s", name, *sent);
-        }
-
-        /* Dates follow the first three results: the fake clock is before, at and after the date. */
-        (void)snprintf(name, sizeof name, "Date%s", row->name);
-        FOR_EACH (date, dates) {
-            ck_assert_msg(judge(AWS, name, "aws:CurrentTime", *date, GET, listing) ==
-                              row->results[date - dates],
-                          "%s: %s", name, *date);
-        }
+START_TEST(numbers_are_compared_by_value)
+{
+    FOR_EACH (row, orderings) {
+        ck_row(compare_max_keys_with_10(row->name, "GET /b/?max-keys=9") == row->smaller);
+        ck_row(compare_max_keys_with_10(row->name, "GET /b/?max-keys=010") == row->equal);
+        ck_row(compare_max_keys_with_10(row->name, "GET /b/?max-keys=11") == row->greater);
+        ck_row(compare_max_keys_with_10(row->name, "GET /b/") == row->absent);
+        ck_row(compare_max_keys_with_10(row->name, "GET /b/?max-keys=10x") == row->malformed);
     }
 }
 END_TEST
 
-/* A row has one result for each of the requests. "ab','" is a list of the two values "ab" and "".
- * ${*} is a literal star, and both variables stand for the account "a*". */
+static enum truth compare_clock_with(const char *ordering, const char *date)
+{
+    char comparison[40];
+    (void)snprintf(comparison, sizeof comparison, "Date%s", ordering);
+    return evaluate(AWS, comparison, "aws:CurrentTime", date, GET, listing);
+}
+
+/* The fake clock is in the first second of 2027. */
+START_TEST(dates_are_compared_to_the_second)
+{
+    FOR_EACH (row, orderings) {
+        ck_row(compare_clock_with(row->name, "2027-01-01T00:00:01Z") == row->smaller);
+        ck_row(compare_clock_with(row->name, "2027-01-01T01:00:00+01:00") == row->equal);
+        ck_row(compare_clock_with(row->name, "2026-12-31T23:59:59Z") == row->greater);
+    }
+}
+END_TEST
+
+/* The list ends with NULL. */
+static bool list_has(const char *const *list, const char *text)
+{
+    for (; *list; list++)
+        if (strcmp(*list, text) == 0)
+            return true;
+    return false;
+}
+
+/* Each row is a condition on s3:delimiter. It must hold for the delimiters that the row lists, and
+ * for none of the others. "ab','" is a list of the two values "ab" and "". ${*} is a literal star,
+ * and both variables stand for the account "a*". */
 START_TEST(texts_are_compared_completely)
 {
-    static const char *const requests[] = {"GET /b/?delimiter=a*", "GET /b/?delimiter=A*",
-                                           "GET /b/?delimiter=ab", "GET /b/?delimiter=a*%00",
-                                           "GET /b/?delimiter=",   "GET /b/"};
     static const struct {
-        const char *name, *value, *results;
+        const char *delimiter, *sent;
+    } requests[] = {
+        {"a*", "GET /b/?delimiter=a*"}, {"A*", "GET /b/?delimiter=A*"},
+        {"ab", "GET /b/?delimiter=ab"}, {"a*%00", "GET /b/?delimiter=a*%00"},
+        {"", "GET /b/?delimiter="},     {ABSENT, "GET /b/"},
+    };
+    static const struct {
+        const char *comparison, *value;
+        const char *holds_for[ROW_COUNT(requests) + 1];
     } rows[] = {
-        {"StringEquals", "a*", "ynnnnn"},
-        {"StringEquals", "a${*}", "ynnnnn"},
-        {"StringEquals", "${aws:username}", "ynnnnn"},
-        {"StringEquals", "ab','", "nnynyn"},
-        {"StringEqualsIfExists", "a*", "ynnnny"},
-        {"StringNotEquals", "a*", "nyyyyy"},
-        {"StringNotEquals", "ab','", "yynyny"},
-        {"StringEqualsIgnoreCase", "a*", "yynnnn"},
-        {"StringNotEqualsIgnoreCase", "a*", "nnyyyy"},
-        {"StringLike", "a*", "ynyynn"},
-        {"StringLike", "a${*}", "ynnnnn"},
-        {"StringLike", "${aws:userid}", "ynnnnn"},
-        {"StringNotLike", "a*", "nynnyy"},
-        {"Null", "TRUE", "nnnnny"},
-        {"Null", "false", "yyyyyn"},
+        {"StringEquals", "a*", .holds_for = {"a*"}},
+        {"StringEquals", "a${*}", .holds_for = {"a*"}},
+        {"StringEquals", "${aws:username}", .holds_for = {"a*"}},
+        {"StringEquals", "ab','", .holds_for = {"ab", ""}},
+        {"StringEqualsIfExists", "a*", .holds_for = {"a*", ABSENT}},
+        {"StringNotEquals", "a*", .holds_for = {"A*", "ab", "a*%00", "", ABSENT}},
+        {"StringNotEquals", "ab','", .holds_for = {"a*", "A*", "a*%00", ABSENT}},
+        {"StringEqualsIgnoreCase", "a*", .holds_for = {"a*", "A*"}},
+        {"StringNotEqualsIgnoreCase", "a*", .holds_for = {"ab", "a*%00", "", ABSENT}},
+        {"StringLike", "a*", .holds_for = {"a*", "ab", "a*%00"}},
+        {"StringLike", "a${*}", .holds_for = {"a*"}},
+        {"StringLike", "${aws:userid}", .holds_for = {"a*"}},
+        {"StringNotLike", "a*", .holds_for = {"A*", "", ABSENT}},
+        {"Null", "TRUE", .holds_for = {ABSENT}},
+        {"Null", "false", .holds_for = {"a*", "A*", "ab", "a*%00", ""}},
     };
 
     const struct policy_request request = {
         .action = ACTION_ListBucket, .account = "a*", .own_name = "ab"};
     FOR_EACH (row, rows) {
-        FOR_EACH (sent, requests) {
-            ck_assert_msg(judge(AWS, row->name, "s3:delimiter", row->value, *sent, request) ==
-                              row->results[sent - requests],
-                          "%s %s: %s", row->name, row->value, *sent);
+        FOR_EACH (each, requests) {
+            enum truth expected = list_has(row->holds_for, each->delimiter) ? YES : NO;
+            enum truth result =
+                evaluate(AWS, row->comparison, "s3:delimiter", row->value, each->sent, request);
+            ck_assert_msg(result == expected, "%s %s: %s", row->comparison, row->value, each->sent);
         }
     }
-
-    /* A variable without a value leaves the result unknown. */
-    ck_assert(judge(AWS, "StringNotEquals", "s3:prefix", "${aws:username}", GET, listing) == '?');
-
-    /* A Boolean is compared in any letter case. */
-    ck_assert(judge(AWS, "Bool", "aws:SecureTransport", "False", GET, listing) == 'y');
-    ck_assert(judge(AWS, "Bool", "s3:ObjectCreationOperation", "true", GET, listing) == 'n');
 }
 END_TEST
 
-START_TEST(a_text_that_is_too_long_decides_nothing)
+START_TEST(a_variable_without_a_value_leaves_the_condition_undecided)
 {
-    char space[EXPANDED_MAX];
-    SCOPED_BUF sent = BUF_INIT, pattern = BUF_INIT;
+    /* The listing is anonymous, so it has no user name. */
+    ck_assert(evaluate(AWS, "StringNotEquals", "s3:prefix", "${aws:username}", GET, listing) ==
+              UNDECIDED);
+}
+END_TEST
 
-    /* A header of 4,095 bytes is compared, and a longer one leaves the result unknown. */
+/* The request does not use TLS, and creates no object. */
+START_TEST(a_boolean_is_compared_in_any_letter_case)
+{
+    ck_assert(evaluate(AWS, "Bool", "aws:SecureTransport", "False", GET, listing) == YES);
+    ck_assert(evaluate(AWS, "Bool", "s3:ObjectCreationOperation", "true", GET, listing) == NO);
+}
+END_TEST
+
+START_TEST(a_header_of_more_than_4095_bytes_leaves_the_condition_undecided)
+{
+    SCOPED_BUF sent = BUF_INIT;
     buf_addf(&sent, GET "\nReferer: %04095d", 0);
-    ck_assert(judge(AWS, "StringLike", "aws:Referer", "0*", sent.data, listing) == 'y');
+    ck_assert(evaluate(AWS, "StringLike", "aws:Referer", "0*", sent.data, listing) == YES);
+
     buf_addc(&sent, '0');
-    ck_assert(judge(AWS, "StringLike", "aws:Referer", "0*", sent.data, listing) == '?');
+    ck_assert(evaluate(AWS, "StringLike", "aws:Referer", "0*", sent.data, listing) == UNDECIDED);
+}
+END_TEST
 
-    /* Special characters in a variable's value are escaped. */
+START_TEST(special_characters_in_the_value_of_a_variable_are_escaped)
+{
+    const char *user_name = "$?";
+    const char *no_claims = NULL;
+    SCOPED_BUF pattern = BUF_INIT;
     variables_mark(&pattern, "a/${aws:username}/${aws:userid}");
-    ck_assert_str_eq(variables_expand(pattern.data, "$?", NULL, EXPAND_PATTERN, space),
-                     "a/${$}${?}/${$}${?}");
 
-    /* The expansion fails if the escaped text does not fit. */
-    buf_clear(&pattern);
-    buf_addf(&pattern, "%0*d", EXPANDED_MAX - 8, 0);
+    char space[EXPANDED_MAX];
+    const char *expanded =
+        variables_expand(pattern.data, user_name, no_claims, EXPAND_PATTERN, space);
+
+    ck_assert_str_eq(expanded, "a/${$}${?}/${$}${?}");
+}
+END_TEST
+
+START_TEST(an_expansion_fails_if_the_escaped_text_does_not_fit)
+{
+    const char *user_name = "**";
+    const char *no_claims = NULL;
+    const int escaped_len = (int)strlen("${*}${*}");
+    SCOPED_BUF pattern = BUF_INIT;
+    buf_addf(&pattern, "%0*d", EXPANDED_MAX - escaped_len, 0); /* The final NUL will not fit. */
     variables_mark(&pattern, "${aws:username}");
-    ck_assert(!variables_expand(pattern.data, "**", NULL, EXPAND_PATTERN, space));
+
+    char space[EXPANDED_MAX];
+    const char *expanded =
+        variables_expand(pattern.data, user_name, no_claims, EXPAND_PATTERN, space);
+
+    ck_assert_ptr_null(expanded);
 }
 END_TEST
 
@@ -186,21 +257,25 @@ START_TEST(only_a_small_network_is_not_public)
                 {"'2001:db8::/32'", true},
                 {"'2001:db8::/31'", false},
                 {"'10.0.0.1','0.0.0.0/0'", false}};
-    static const char *const peers[] = {"[fe80::1]:80", "[fe80::1%eth0]:80"};
 
     FOR_EACH (row, rows) {
         struct condition condition = {0};
-        ck_assert_msg(parse(&condition, "IpAddress", "aws:SourceIp", row->networks) &&
-                          condition_limits_network(&condition) == row->is_small,
-                      "%s", row->networks);
+        ck_assert_msg(parse(&condition, "IpAddress", "aws:SourceIp", row->networks), "%s",
+                      row->networks);
+        ck_assert_msg(condition_limits_network(&condition) == row->is_small, "%s", row->networks);
         condition_free(&condition);
     }
+}
+END_TEST
 
-    /* A link-local peer matches with or without its interface. */
+START_TEST(a_link_local_peer_matches_with_or_without_its_interface)
+{
+    static const char *const peers[] = {"[fe80::1]:80", "[fe80::1%eth0]:80"};
+
     FOR_EACH (peer, peers) {
         const struct policy_request request = {.peer = *peer};
-        ck_assert(judge(AWS, "IpAddress", "aws:SourceIp", "fe80::1", GET, request) == 'y');
-        ck_assert(judge(AWS, "NotIpAddress", "aws:SourceIp", "fe80::2", GET, request) == 'y');
+        ck_assert(evaluate(AWS, "IpAddress", "aws:SourceIp", "fe80::1", GET, request) == YES);
+        ck_assert(evaluate(AWS, "NotIpAddress", "aws:SourceIp", "fe80::2", GET, request) == YES);
     }
 }
 END_TEST
@@ -209,11 +284,13 @@ END_TEST
  * the key, and UNKNOWN that a condition on the key is undecided. */
 START_TEST(each_key_has_the_value_that_the_manual_gives)
 {
-    static const struct signer header = {.date = "20261231T235900Z"},
-                               url = {.in_url = true, .date = "20261231T235900Z"},
-                               early = {.in_url = true, .date = "20270101T000100Z"},
-                               undated = {.in_url = true},
-                               old_url = {.in_url = true, .version2 = true};
+    /* The ways in which a request was signed. */
+    static const struct signer signed_header = {.date = "20261231T235900Z"};
+    static const struct signer signed_url = {.in_url = true, .date = "20261231T235900Z"};
+    static const struct signer future_url = {.in_url = true, .date = "20270101T000100Z"};
+    static const struct signer undated_url = {.in_url = true};
+    static const struct signer version2_url = {.in_url = true, .version2 = true};
+
     static const struct {
         const char *key, *value, *sent;
         struct policy_request request; /* The default action is s3:GetObject. */
@@ -222,6 +299,8 @@ START_TEST(each_key_has_the_value_that_the_manual_gives)
         {"aws:Referer", "r", GET "\nReferer: r", {.native = true}},
         {"aws:UserAgent", "u", GET "\nUser-Agent: u", {.native = true}},
         {"aws:EpochTime", "1798761600", GET, {0}},
+
+        /* Only a listing has these keys. */
         {"s3:prefix", "a/b", "GET /b/a/b", {.action = ACTION_ListBucketVersions}},
         {"s3:prefix", "", "GET /b/?prefix=", {.action = ACTION_ListBucket}},
         {"s3:prefix", ABSENT, "GET /b/", {.action = ACTION_ListBucket}},
@@ -231,6 +310,8 @@ START_TEST(each_key_has_the_value_that_the_manual_gives)
          ABSENT,
          "GET /b/?max-keys=1",
          {.action = ACTION_ListBucket, .native = true}},
+
+        /* These keys come from S3's headers. */
         {"s3:x-amz-acl", "public-read", PUT "\nx-amz-acl: Public-READ", {0}},
         {"s3:x-amz-acl", ABSENT, PUT "\nx-amz-acl: private", {.native = true}},
         {"s3:x-amz-metadata-directive", "COPY", PUT "\nx-amz-metadata-directive: copy", {0}},
@@ -251,6 +332,8 @@ START_TEST(each_key_has_the_value_that_the_manual_gives)
         {"s3:x-amz-copy-source", "b/old", PUT "?from=/b/old", {.native = true}},
         {"s3:x-amz-copy-source", ABSENT, PUT "?from=/b/old", {0}},
         {"s3:x-amz-copy-source", ABSENT, COPY, {.native = true}},
+
+        /* The tag that the request gives to the object. */
         {SENT_TAG, "a b+", PUT "\nx-amz-tagging: Team=x&teams=y&te%61m=a+b%2B", {0}},
         {SENT_TAG, "", PUT "\nx-amz-tagging: team", {0}},
         {SENT_TAG, UNKNOWN, PUT RED "%zz", {0}},
@@ -262,6 +345,8 @@ START_TEST(each_key_has_the_value_that_the_manual_gives)
         {SENT_TAG, "red", COPY RED "\nx-amz-tagging-directive: replace", {0}},
         {SENT_TAG, "red", PUT RED "\nx-amz-copy-source:", {0}},
         {SENT_TAG, "blue", COPY RED, {.inherited_tags = "team=blue"}},
+
+        /* The tag that the object already has. `.tags` is NULL if its tags are not known. */
         {STORED_TAG, "blue", GET RED, {.tags = "team=blue"}},
         {STORED_TAG, ABSENT, GET RED, {.tags = ""}},
         {STORED_TAG, UNKNOWN, GET, {0}},
@@ -272,28 +357,33 @@ START_TEST(each_key_has_the_value_that_the_manual_gives)
         {STORED_TAG, ABSENT, GET, {.action = ACTION_AbortMultipartUpload}},
         {STORED_TAG, ABSENT, GET, {.action = ACTION_ListMultipartUploadParts}},
         {STORED_TAG, ABSENT, GET, {.action = ACTION_BypassGovernanceRetention}},
+
+        /* The caller, and its signature. */
         {"aws:PrincipalType", "User", GET, {.account = "ann", .is_service = true}},
         {"aws:PrincipalType", "AssumedRole", GET, {.account = "ann", .is_session = true}},
         {"aws:username", "ann", GET, {.account = "ann", .own_name = "job"}},
         {"aws:userid", "ann", GET, {.account = "ann", .own_name = "job"}},
-        /* The age is in milliseconds, and `url` was signed 60.5 seconds before the fake clock. */
-        {"s3:signatureAge", "60500", GET, {.signer = &url}},
-        {"s3:signatureAge", "0", GET, {.signer = &early}},
-        {"s3:signatureAge", UNKNOWN, GET, {.signer = &undated}},
-        {"s3:signatureAge", ABSENT, GET, {.signer = &header}},
-        {"s3:signatureAge", ABSENT, GET, {.signer = &old_url}},
-        {"s3:signatureversion", "AWS", GET, {.account = "ann", .signer = &old_url}},
-        {"s3:signatureversion", "AWS4-HMAC-SHA256", GET, {.account = "ann", .signer = &url}},
+        /* The age is in milliseconds, and `signed_url` dates from 60.5 seconds before the fake
+           clock. */
+        {"s3:signatureAge", "60500", GET, {.signer = &signed_url}},
+        {"s3:signatureAge", "0", GET, {.signer = &future_url}},
+        {"s3:signatureAge", UNKNOWN, GET, {.signer = &undated_url}},
+        {"s3:signatureAge", ABSENT, GET, {.signer = &signed_header}},
+        {"s3:signatureAge", ABSENT, GET, {.signer = &version2_url}},
+        {"s3:signatureversion", "AWS", GET, {.account = "ann", .signer = &version2_url}},
+        {"s3:signatureversion", "AWS4-HMAC-SHA256", GET, {.account = "ann", .signer = &signed_url}},
         {"s3:signatureversion",
          "AWS4-HMAC-SHA256",
          GET "\nAuthorization: AWS4-HMAC-SHA256 x",
          {.account = "ann"}},
         {"s3:signatureversion", ABSENT, GET "\nAuthorization: Basic x", {.account = "ann"}},
-        {"s3:signatureversion", ABSENT, GET, {.signer = &header}},
+        {"s3:signatureversion", ABSENT, GET, {.signer = &signed_header}},
         {"s3:authType", "REST-HEADER", GET, {.account = "ann"}},
-        {"s3:authType", "REST-HEADER", GET, {.account = "ann", .signer = &header}},
-        {"s3:authType", "REST-QUERY-STRING", GET, {.account = "ann", .signer = &url}},
+        {"s3:authType", "REST-HEADER", GET, {.account = "ann", .signer = &signed_header}},
+        {"s3:authType", "REST-QUERY-STRING", GET, {.account = "ann", .signer = &signed_url}},
         {"s3:authType", "POST", PUT, {.account = "ann", .is_form = true}},
+
+        /* Versions, and other details of the operation. */
         {"s3:versionid", ABSENT, COPY, {0}},
         {"s3:versionid", UNKNOWN, "POST /b/?delete", {.action = ACTION_DeleteObjectVersion}},
         {"s3:versionid",
@@ -315,12 +405,18 @@ START_TEST(each_key_has_the_value_that_the_manual_gives)
     };
 
     FOR_EACH (row, rows) {
-        char result =
-            strcmp(row->value, ABSENT)
-                ? judge(AWS, "StringEquals", row->key, row->value, row->sent, row->request)
-                : judge(AWS, "Null", row->key, "true", row->sent, row->request);
-        ck_assert_msg(result == (strcmp(row->value, UNKNOWN) ? 'y' : '?'), "row %td: %s is not %s",
-                      row - rows, row->key, row->value);
+        bool is_as_expected;
+        if (strcmp(row->value, ABSENT) == 0)
+            is_as_expected =
+                evaluate(AWS, "Null", row->key, "true", row->sent, row->request) == YES;
+        else if (strcmp(row->value, UNKNOWN) == 0)
+            is_as_expected = evaluate(AWS, "StringEquals", row->key, row->value, row->sent,
+                                      row->request) == UNDECIDED;
+        else
+            is_as_expected =
+                evaluate(AWS, "StringEquals", row->key, row->value, row->sent, row->request) == YES;
+
+        ck_assert_msg(is_as_expected, "row %td: %s is not %s", row - rows, row->key, row->value);
     }
 }
 END_TEST
@@ -330,31 +426,31 @@ START_TEST(an_absent_key_grants_no_more_than_on_minio)
 {
     static const struct {
         const char *comparison, *key, *value;
-        char result;
+        enum truth result;
     } rows[] = {
-        {"StringLike", "aws:Referer", "*", '?'},
-        {"StringLike", "aws:Referer", "a*", 'n'},
-        {"StringNotLike", "aws:Referer", "a*", 'y'},
-        {"Null", "aws:UserAgent", "true", '?'},
-        {"Null", "s3:versionid", "true", 'n'},
-        {"StringEquals", "s3:versionid", "", 'y'},
-        {"StringEquals", "s3:prefix", "", 'n'},
-        {"StringNotEquals", "s3:prefix", "a", 'y'},
-        {"NumericNotEquals", "s3:max-keys", "1", '?'},
-        {"NumericNotEquals", "s3:signatureAge", "1", 'n'},
-        {"NumericLessThanIfExists", "s3:max-keys", "1", 'y'},
-        {"ForAllValues:NumericEquals", "s3:max-keys", "1", 'n'},
-        {"ForAllValues:StringEquals", "s3:prefix", "a", 'y'},
-        {"ForAllValues:StringNotEquals", "s3:prefix", "a", 'n'},
-        {"ForAllValues:StringEquals", "s3:delimiter", "a", 'n'},
-        {"ForAllValues:StringEquals", SENT_TAG, "a", 'y'},
-        {"ForAnyValue:StringEquals", "s3:prefix", "a", 'n'},
+        {"StringLike", "aws:Referer", "*", UNDECIDED},
+        {"StringLike", "aws:Referer", "a*", NO},
+        {"StringNotLike", "aws:Referer", "a*", YES},
+        {"Null", "aws:UserAgent", "true", UNDECIDED},
+        {"Null", "s3:versionid", "true", NO},
+        {"StringEquals", "s3:versionid", "", YES},
+        {"StringEquals", "s3:prefix", "", NO},
+        {"StringNotEquals", "s3:prefix", "a", YES},
+        {"NumericNotEquals", "s3:max-keys", "1", UNDECIDED},
+        {"NumericNotEquals", "s3:signatureAge", "1", NO},
+        {"NumericLessThanIfExists", "s3:max-keys", "1", YES},
+        {"ForAllValues:NumericEquals", "s3:max-keys", "1", NO},
+        {"ForAllValues:StringEquals", "s3:prefix", "a", YES},
+        {"ForAllValues:StringNotEquals", "s3:prefix", "a", NO},
+        {"ForAllValues:StringEquals", "s3:delimiter", "a", NO},
+        {"ForAllValues:StringEquals", SENT_TAG, "a", YES},
+        {"ForAnyValue:StringEquals", "s3:prefix", "a", NO},
     };
 
     FOR_EACH (row, rows) {
-        ck_assert_msg(judge(MINIO, row->comparison, row->key, row->value, "GET /b/?delimiter=/",
-                            listing) == row->result,
-                      "%s %s %s", row->comparison, row->key, row->value);
+        enum truth result =
+            evaluate(MINIO, row->comparison, row->key, row->value, "GET /b/?delimiter=/", listing);
+        ck_assert_msg(result == row->result, "%s %s %s", row->comparison, row->key, row->value);
     }
 }
 END_TEST
@@ -363,72 +459,137 @@ START_TEST(minio_has_one_set_of_tags_for_both_keys)
 {
     static const struct {
         const char *name;
-        const char *results; /* Whether the team is red, for STORED_TAG and for SENT_TAG. */
         const char *sent;
         struct policy_request request;
+        enum truth stored_is_red, sent_is_red; /* The results for STORED_TAG and for SENT_TAG. */
     } rows[] = {
-        {"a download", "y?", GET, {.tags = "team=red"}},
-        {"a download that sends the tag", "n?", GET RED, {.tags = "team=blue"}},
-        {"unknown tags", "??", GET, {0}},
-        {"a version", "y?", GET, {.action = ACTION_GetObjectVersion, .tags = "team=red"}},
-        {"reading tags", "y?", GET, {.action = ACTION_GetObjectTagging, .tags = "team=red"}},
-        {"deleting tags", "y?", GET, {.action = ACTION_DeleteObjectTagging, .tags = "team=red"}},
-        {"reading a lock", "?n", GET, {.action = ACTION_GetObjectRetention, .tags = "team=red"}},
-        {"an upload", "?y", PUT RED, {.action = ACTION_PutObject}},
-        {"an upload without tags", "nn", PUT, {.action = ACTION_PutObject}},
-        {"an upload's tags",
-         "?y",
+        {"a download", GET, {.tags = "team=red"}, .stored_is_red = YES, .sent_is_red = UNDECIDED},
+        {"a download that sends the tag",
+         GET RED,
+         {.tags = "team=blue"},
+         .stored_is_red = NO,
+         .sent_is_red = UNDECIDED},
+        {"unknown tags", GET, {0}, .stored_is_red = UNDECIDED, .sent_is_red = UNDECIDED},
+        {"a version",
+         GET,
+         {.action = ACTION_GetObjectVersion, .tags = "team=red"},
+         .stored_is_red = YES,
+         .sent_is_red = UNDECIDED},
+        {"reading tags",
+         GET,
+         {.action = ACTION_GetObjectTagging, .tags = "team=red"},
+         .stored_is_red = YES,
+         .sent_is_red = UNDECIDED},
+        {"deleting tags",
+         GET,
+         {.action = ACTION_DeleteObjectTagging, .tags = "team=red"},
+         .stored_is_red = YES,
+         .sent_is_red = UNDECIDED},
+        {"reading a lock",
+         GET,
+         {.action = ACTION_GetObjectRetention, .tags = "team=red"},
+         .stored_is_red = UNDECIDED,
+         .sent_is_red = NO},
+        {"an upload",
          PUT RED,
-         {.action = ACTION_PutObjectTagging, .moves_tags = true, .tags = ""}},
+         {.action = ACTION_PutObject},
+         .stored_is_red = UNDECIDED,
+         .sent_is_red = YES},
+        {"an upload without tags",
+         PUT,
+         {.action = ACTION_PutObject},
+         .stored_is_red = NO,
+         .sent_is_red = NO},
+        {"an upload's tags",
+         PUT RED,
+         {.action = ACTION_PutObjectTagging, .moves_tags = true, .tags = ""},
+         .stored_is_red = UNDECIDED,
+         .sent_is_red = YES},
         {"before the new tags",
-         "y?",
          PUT "?tagging",
-         {.action = ACTION_PutObjectVersionTagging, .tags = "team=red"}},
+         {.action = ACTION_PutObjectVersionTagging, .tags = "team=red"},
+         .stored_is_red = YES,
+         .sent_is_red = UNDECIDED},
         {"new tags",
-         "yy",
          PUT "?tagging",
-         {.action = ACTION_PutObjectTagging, .new_tags = "team=red"}},
+         {.action = ACTION_PutObjectTagging, .new_tags = "team=red"},
+         .stored_is_red = YES,
+         .sent_is_red = YES},
         {"other new tags",
-         "nn",
          PUT "?tagging" RED,
-         {.action = ACTION_PutObjectTagging, .new_tags = ""}},
-        {"a copy", "??", COPY, {.tags = "team=red"}},
-        {"a copy that sends the tag", "y?", COPY RED, {.tags = "team=red"}},
-        {"a copy that claims the tag", "??", COPY RED, {.tags = ""}},
-        {"a native copy", "??", PUT "?from=/b/old" RED, {.native = true, .tags = "team=red"}},
+         {.action = ACTION_PutObjectTagging, .new_tags = ""},
+         .stored_is_red = NO,
+         .sent_is_red = NO},
+        {"a copy",
+         COPY,
+         {.tags = "team=red"},
+         .stored_is_red = UNDECIDED,
+         .sent_is_red = UNDECIDED},
+        {"a copy that sends the tag",
+         COPY RED,
+         {.tags = "team=red"},
+         .stored_is_red = YES,
+         .sent_is_red = UNDECIDED},
+        {"a copy that claims the tag",
+         COPY RED,
+         {.tags = ""},
+         .stored_is_red = UNDECIDED,
+         .sent_is_red = UNDECIDED},
+        {"a native copy",
+         PUT "?from=/b/old" RED,
+         {.native = true, .tags = "team=red"},
+         .stored_is_red = UNDECIDED,
+         .sent_is_red = UNDECIDED},
     };
 
     FOR_EACH (row, rows) {
-        char results[] = {judge(MINIO, "StringEquals", STORED_TAG, "red", row->sent, row->request),
-                          judge(MINIO, "StringEquals", SENT_TAG, "red", row->sent, row->request),
-                          0};
-        ck_assert_msg(!strcmp(results, row->results), "%s: %s", row->name, results);
+        enum truth stored =
+            evaluate(MINIO, "StringEquals", STORED_TAG, "red", row->sent, row->request);
+        ck_row(stored == row->stored_is_red);
+
+        enum truth sent = evaluate(MINIO, "StringEquals", SENT_TAG, "red", row->sent, row->request);
+        ck_row(sent == row->sent_is_red);
     }
 }
 END_TEST
 
+static void assert_key_needs(const char *key, unsigned abilities)
+{
+    struct condition condition = {0};
+    ck_assert_msg(parse(&condition, "Null", key, "true"), "%s", key);
+    ck_assert_msg(condition.needs == abilities, "%s", key);
+    condition_free(&condition);
+}
+
+/* All masters must have announced the ability of a release before a policy may use its keys. */
 START_TEST(a_key_needs_the_release_that_introduced_it)
 {
-    /* Each list in `keys` needs the ability at the same position. All masters must have announced
-     * an ability before a policy may use it. */
-    static const unsigned needs[] = {0, ABILITY_POLICIES_1_4, ABILITY_POLICIES_1_5};
-    static const char *const keys[][20] = {
-        {"aws:SourceIp", "aws:SecureTransport", "aws:Referer", "aws:UserAgent", "s3:prefix",
-         "s3:delimiter", "s3:max-keys", "s3:x-amz-acl", "s3:x-amz-grant-read",
-         "s3:x-amz-copy-source", SENT_TAG, STORED_TAG},
-        {"aws:PrincipalType", "aws:username", "aws:userid", "aws:CurrentTime", "aws:EpochTime",
-         "s3:signatureAge", "s3:signatureversion", "s3:authType", "s3:versionid",
-         "s3:x-amz-storage-class", "s3:x-amz-content-sha256"},
-        {"s3:if-match", "s3:if-none-match", "s3:ObjectCreationOperation",
-         "s3:x-amz-server-side-encryption-customer-algorithm"}};
+    static const char *const original_keys[] = {
+        "aws:SourceIp",        "aws:SecureTransport",  "aws:Referer", "aws:UserAgent",
+        "s3:prefix",           "s3:delimiter",         "s3:max-keys", "s3:x-amz-acl",
+        "s3:x-amz-grant-read", "s3:x-amz-copy-source", SENT_TAG,      STORED_TAG};
+    FOR_EACH (key, original_keys)
+        assert_key_needs(*key, 0);
 
-    for (size_t i = 0; i < sizeof needs / sizeof *needs; i++)
-        for (const char *const *key = keys[i]; *key; key++) {
-            struct condition condition = {0};
-            ck_assert_msg(parse(&condition, "Null", *key, "true") && condition.needs == needs[i],
-                          "%s", *key);
-            condition_free(&condition);
-        }
+    static const char *const keys_of_1_4[] = {"aws:PrincipalType",
+                                              "aws:username",
+                                              "aws:userid",
+                                              "aws:CurrentTime",
+                                              "aws:EpochTime",
+                                              "s3:signatureAge",
+                                              "s3:signatureversion",
+                                              "s3:authType",
+                                              "s3:versionid",
+                                              "s3:x-amz-storage-class",
+                                              "s3:x-amz-content-sha256"};
+    FOR_EACH (key, keys_of_1_4)
+        assert_key_needs(*key, ABILITY_POLICIES_1_4);
+
+    static const char *const keys_of_1_5[] = {"s3:if-match", "s3:if-none-match",
+                                              "s3:ObjectCreationOperation",
+                                              "s3:x-amz-server-side-encryption-customer-algorithm"};
+    FOR_EACH (key, keys_of_1_5)
+        assert_key_needs(*key, ABILITY_POLICIES_1_5);
 }
 END_TEST
 
@@ -438,19 +599,23 @@ START_TEST(an_unsuitable_value_is_refused)
         const char *comparison, *key, *values;
         bool is_valid;
     } rows[] = {
-        {"NumericEquals", "aws:EpochTime", "0,'1'", true},
-        {"NumericNotEquals", "s3:max-keys", "1,2", true},
+        {"NumericEquals", "aws:EpochTime", "0,'1'", .is_valid = true},
+        {"NumericNotEquals", "s3:max-keys", "1,2", .is_valid = true},
         /* An ordering operator accepts only one value. */
-        {"NumericLessThanEquals", "s3:max-keys", "1,2", false},
+        {"NumericLessThanEquals", "s3:max-keys", "1,2", .is_valid = false},
         {"DateGreaterThanEquals", "aws:CurrentTime",
-         "'2027-01-01T00:00:00Z','2028-01-01T00:00:00Z'", false},
-        {"NumericEquals", "s3:max-keys", "-1", false},
-        {"NumericEquals", "s3:max-keys", "''", false},
-        {"NumericEquals", "s3:max-keys", "'1x',1", false},
-        {"NumericEquals", "s3:prefix", "1", false},
-        {"StringEquals", "s3:prefix", "'a','${aws:username}'", false},
-        {"StringEqualsAlways", "s3:prefix", "'a'", false},
-        {"ForAllValues:StringEquals", "s3:prefix", "'a'", false},
+         "'2027-01-01T00:00:00Z','2028-01-01T00:00:00Z'", .is_valid = false},
+        /* A number consists only of digits. */
+        {"NumericEquals", "s3:max-keys", "-1", .is_valid = false},
+        {"NumericEquals", "s3:max-keys", "''", .is_valid = false},
+        {"NumericEquals", "s3:max-keys", "'1x',1", .is_valid = false},
+        /* A prefix is not a number. */
+        {"NumericEquals", "s3:prefix", "1", .is_valid = false},
+        /* This test parses as for a bucket policy, which may have no variables here. */
+        {"StringEquals", "s3:prefix", "'a','${aws:username}'", .is_valid = false},
+        /* The first operator does not exist, and the second does not suit this key. */
+        {"StringEqualsAlways", "s3:prefix", "'a'", .is_valid = false},
+        {"ForAllValues:StringEquals", "s3:prefix", "'a'", .is_valid = false},
     };
 
     FOR_EACH (row, rows) {
@@ -464,17 +629,23 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {numbers_and_dates_are_compared_exactly,
+    const TTest *const tests[] = {numbers_are_compared_by_value,
+                                  dates_are_compared_to_the_second,
                                   texts_are_compared_completely,
-                                  a_text_that_is_too_long_decides_nothing,
+                                  a_variable_without_a_value_leaves_the_condition_undecided,
+                                  a_boolean_is_compared_in_any_letter_case,
+                                  a_header_of_more_than_4095_bytes_leaves_the_condition_undecided,
+                                  special_characters_in_the_value_of_a_variable_are_escaped,
+                                  an_expansion_fails_if_the_escaped_text_does_not_fit,
                                   only_a_small_network_is_not_public,
+                                  a_link_local_peer_matches_with_or_without_its_interface,
                                   each_key_has_the_value_that_the_manual_gives,
                                   an_absent_key_grants_no_more_than_on_minio,
                                   minio_has_one_set_of_tags_for_both_keys,
                                   a_key_needs_the_release_that_introduced_it,
                                   an_unsuitable_value_is_refused,
                                   NULL};
-    Suite *suite = suite_create("condition");
+    Suite *suite = suite_create("master_condition");
     suite_case(suite, "condition", tests);
     return suite_run(suite);
 }
