@@ -11,34 +11,41 @@
 #include "common/base/buf.h"
 #include "common/format/objects/modified_time.h"
 #include "common/protocol/import_claim.h"
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 
 #define MD5 "0123456789abcdef0123456789abcdef"
 
 static const struct {
-    const char *text;
-    uint64_t size, modified_ms;
+    const char *name, *text;
+    uint64_t object_size, modified_ms;
     const char *etag, *runs;
 } valid[] = {
-    {"STAMP", 9, 0, "", ""},
-    {"STAMP 0", 9, 0, "", ""},
-    {"STAMP 1577934245678", 9, 1577934245678, "", ""},
-    {"STAMP 5 " MD5 "-1 1x0", 0, 5, MD5 "-1", " 1x0"},
-    {"STAMP 0 " MD5 "-4 3x10 1x7", 37, 0, MD5 "-4", " 3x10 1x7"},
-    {"STAMP 5 " MD5 "-10000 10000x2", 20000, 5, MD5 "-10000", " 10000x2"},
+    {"only the stamp", "STAMP", .object_size = 9, .modified_ms = 0, .etag = "", .runs = ""},
+    {"the time 0", "STAMP 0", .object_size = 9, .modified_ms = 0, .etag = "", .runs = ""},
+    {"a time", "STAMP 1577934245678", .object_size = 9, .modified_ms = 1577934245678, .etag = "",
+     .runs = ""},
+    {"an empty part", "STAMP 5 " MD5 "-1 1x0", .object_size = 0, .modified_ms = 5, .etag = MD5 "-1",
+     .runs = " 1x0"},
+    {"two runs", "STAMP 0 " MD5 "-4 3x10 1x7", .object_size = 37, .modified_ms = 0,
+     .etag = MD5 "-4", .runs = " 3x10 1x7"},
+    {"the most parts", "STAMP 5 " MD5 "-10000 10000x2", .object_size = 20000, .modified_ms = 5,
+     .etag = MD5 "-10000", .runs = " 10000x2"},
 };
 
 START_TEST(a_valid_claim_is_read)
 {
     struct import_claim claim;
-    ck_assert(import_claim_parse(&claim, valid[_i].text, valid[_i].size));
+    ck_assert_msg(import_claim_parse(&claim, valid[_i].text, valid[_i].object_size), "%s",
+                  valid[_i].name);
     ck_assert_uint_eq(claim.modified_ms, valid[_i].modified_ms);
     ck_assert_str_eq(claim.etag, valid[_i].etag);
     ck_assert_str_eq(claim.runs, valid[_i].runs);
 }
 END_TEST
 
-/* Each is a claim for an object of 10 bytes. */
+/* Each invalid claim is for an object of this size. */
+enum { OBJECT_SIZE = 10 };
+
 static const char *const invalid[] = {
     "STAMP ",                                  /* no time after the space */
     "STAMP -5",                                /* a negative time */
@@ -62,7 +69,7 @@ static const char *const invalid[] = {
 START_TEST(an_invalid_claim_is_refused)
 {
     struct import_claim claim;
-    ck_assert_msg(!import_claim_parse(&claim, invalid[_i], 10), "%s", invalid[_i]);
+    ck_assert_msg(!import_claim_parse(&claim, invalid[_i], OBJECT_SIZE), "%s", invalid[_i]);
 }
 END_TEST
 
@@ -71,10 +78,10 @@ static const struct {
     uint64_t ends[4]; /* The offset at which each part ends. */
     const char *text;
 } parts[] = {
-    {MD5 "-1", {7}, " " MD5 "-1 1x7"},
-    {MD5 "-3", {5, 10, 15}, " " MD5 "-3 3x5"},
-    {MD5 "-4", {6, 11, 16, 17}, " " MD5 "-4 1x6 2x5 1x1"},
-    {"other-2", {5, 10}, ""},
+    {.etag = MD5 "-1", .ends = {7}, .text = " " MD5 "-1 1x7"},
+    {.etag = MD5 "-3", .ends = {5, 10, 15}, .text = " " MD5 "-3 3x5"},
+    {.etag = MD5 "-4", .ends = {6, 11, 16, 17}, .text = " " MD5 "-4 1x6 2x5 1x1"},
+    {.etag = "other-2", .ends = {5, 10}, .text = ""}, /* An ETag without an MD5 is not claimed. */
 };
 
 START_TEST(equal_parts_form_a_run)
@@ -99,33 +106,34 @@ START_TEST(too_many_runs_claim_no_etag)
 }
 END_TEST
 
-/* Each object was stored at 9000. */
+enum { STORED_MS = 9000 };
+
 static const struct {
-    const char *headers;
+    const char *name, *headers;
     uint64_t client_ms;
 } times[] = {
-    {"", 9000},
-    {"Larder-Modified: 1234\n", 1234},
-    {"Expires: 0\nLarder-Modified: 1234 later words\n", 1234},
-    {"Larder-Modified: soon\n", 9000},
-    {"x-amz-meta-a: Larder-Modified: 1234\n", 9000},
+    {"no header", "", STORED_MS},
+    {"a kept time", "Larder-Modified: 1234\n", 1234},
+    {"more headers and words", "Expires: 0\nLarder-Modified: 1234 later words\n", 1234},
+    {"no number", "Larder-Modified: soon\n", STORED_MS},
+    {"the text in a user's header", "x-amz-meta-a: Larder-Modified: 1234\n", STORED_MS},
 };
 
 START_TEST(clients_see_a_kept_time)
 {
-    const struct meta meta = {.time_ms = 9000, .headers = times[_i].headers};
-    ck_assert_uint_eq(meta_client_time_ms(&meta), times[_i].client_ms);
+    const struct meta meta = {.time_ms = STORED_MS, .headers = times[_i].headers};
+    ck_assert_msg(meta_client_time_ms(&meta) == times[_i].client_ms, "%s", times[_i].name);
 }
 END_TEST
 
 int main(void)
 {
     const TTest *const tests[] = {too_many_runs_claim_no_etag, NULL};
-    Suite *suite = suite_create("common/import_claim");
+    Suite *suite = suite_create("common_import_claim");
     TCase *claims = suite_case(suite, "claims", tests);
-    tcase_add_loop_test(claims, a_valid_claim_is_read, 0, sizeof valid / sizeof *valid);
-    tcase_add_loop_test(claims, an_invalid_claim_is_refused, 0, sizeof invalid / sizeof *invalid);
-    tcase_add_loop_test(claims, equal_parts_form_a_run, 0, sizeof parts / sizeof *parts);
-    tcase_add_loop_test(claims, clients_see_a_kept_time, 0, sizeof times / sizeof *times);
+    tcase_add_loop_test(claims, a_valid_claim_is_read, 0, ROW_COUNT(valid));
+    tcase_add_loop_test(claims, an_invalid_claim_is_refused, 0, ROW_COUNT(invalid));
+    tcase_add_loop_test(claims, equal_parts_form_a_run, 0, ROW_COUNT(parts));
+    tcase_add_loop_test(claims, clients_see_a_kept_time, 0, ROW_COUNT(times));
     return suite_run(suite);
 }

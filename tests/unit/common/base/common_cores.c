@@ -11,11 +11,11 @@ START_TEST(loops_fit_the_cores_and_descriptors)
         uint64_t descriptors;
         unsigned loops;
     } rows[] = {
-        {"a laptop", 8, 1024, 8},
-        {"many cores and few descriptors", 128, 1024, 16},
-        {"many cores and no limit", 384, UINT64_MAX, 64},
-        {"hardly any descriptors", 8, 40, 1},
-        {"an unknown number of cores", -1, 1024, 1},
+        {"a laptop", .cores = 8, .descriptors = 1024, .loops = 8},
+        {"many cores and few descriptors", .cores = 128, .descriptors = 1024, .loops = 1024 / 64},
+        {"many cores and no limit", .cores = 384, .descriptors = UINT64_MAX, .loops = 64},
+        {"hardly any descriptors", .cores = 8, .descriptors = 40, .loops = 1},
+        {"an unknown number of cores", .cores = -1, .descriptors = 1024, .loops = 1},
     };
 
     FOR_EACH (row, rows)
@@ -26,7 +26,7 @@ END_TEST
 int main(void)
 {
     const TTest *const tests[] = {loops_fit_the_cores_and_descriptors, NULL};
-    Suite *suite = suite_create("cores");
+    Suite *suite = suite_create("common_cores");
     suite_case(suite, "cores", tests);
     return suite_run(suite);
 }

@@ -6,11 +6,12 @@
 #include "common/base/hashes/block_digest.h"
 #include "common/base/hashes/crc.h"
 #include "common/format/zip_stream.h"
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 
 /* The widest load has 64 bytes, and the longest step of any loop has 1,024. */
 enum { ALIGNMENTS = 64, SHORT_MAX = 2200, BLOCK = BLOCK_DIGEST_BLOCK, BLOCKS = 4 };
 
+/* main() fills this with pseudorandom bytes. */
 static unsigned char bytes[BLOCKS * BLOCK + ALIGNMENTS];
 
 static uint64_t wide_crc32(uint64_t crc, const void *data, size_t len)
@@ -28,9 +29,10 @@ static const struct crc {
     uint64_t polynomial, mask;
     uint64_t of_digits; /* The standard check value, which is the CRC of "123456789". */
 } crcs[] = {
-    {wide_crc32, 0xedb88320, UINT32_MAX, 0xcbf43926},
-    {wide_crc32c, 0x82f63b78, UINT32_MAX, 0xe3069283},
-    {crc64nvme_update, 0x9a6c9329ac4bc9b5, UINT64_MAX, 0xae8b14860a799888},
+    {wide_crc32, .polynomial = 0xedb88320, .mask = UINT32_MAX, .of_digits = 0xcbf43926},
+    {wide_crc32c, .polynomial = 0x82f63b78, .mask = UINT32_MAX, .of_digits = 0xe3069283},
+    {crc64nvme_update, .polynomial = 0x9a6c9329ac4bc9b5, .mask = UINT64_MAX,
+     .of_digits = 0xae8b14860a799888},
 };
 
 static uint64_t add_bit_by_bit(const struct crc *kind, uint64_t crc, unsigned char byte)
@@ -54,6 +56,7 @@ START_TEST(crcs_equal_their_definition)
 
     uint64_t expected = 0;
     for (size_t offset = 0; offset < ALIGNMENTS; offset++) {
+        /* Each offset continues from the CRC of the previous one, so the initial value varies. */
         uint64_t before = expected;
         for (size_t len = 0; len <= BLOCK / 4; len++) {
             if (is_tried(offset, len) && kind->update(before, bytes + offset, len) != expected)
@@ -72,10 +75,11 @@ static void check_hash(size_t offset, size_t len, uint64_t seed)
         ck_abort_msg("%zu bytes at offset %zu", len, offset);
 }
 
-/* `_i` chooses between the seed 0 and another seed. */
+static const uint64_t seeds[] = {0, 0xfedcba9876543210};
+
 START_TEST(block_hashes_equal_the_librarys)
 {
-    uint64_t seed = _i ? 0xfedcba9876543210 : 0;
+    uint64_t seed = seeds[_i];
     for (size_t offset = 0; offset < ALIGNMENTS; offset++)
         for (size_t len = 0; len <= BLOCK; len++)
             if (is_tried(offset, len))
@@ -83,12 +87,16 @@ START_TEST(block_hashes_equal_the_librarys)
 }
 END_TEST
 
-/* A digest is the hash of the hashes of all blocks. If `_i` is 1, the last block is incomplete. */
+enum { FULL_BLOCKS_LEN = BLOCKS * BLOCK };
+/* The last block is either complete, or one byte short. */
+static const size_t object_lengths[] = {FULL_BLOCKS_LEN, FULL_BLOCKS_LEN - 1};
+
+/* A digest is the hash of the hashes of all blocks. */
 START_TEST(a_digest_does_not_depend_on_the_pieces)
 {
-    static const size_t pieces[] = {7,         BLOCK / 2,     BLOCK - 1,   BLOCK,
-                                    BLOCK + 1, 2 * BLOCK + 9, sizeof bytes};
-    size_t len = (size_t)BLOCKS * BLOCK - (size_t)_i;
+    static const size_t piece_sizes[] = {7,         BLOCK / 2,     BLOCK - 1,   BLOCK,
+                                         BLOCK + 1, 2 * BLOCK + 9, sizeof bytes};
+    size_t len = object_lengths[_i];
 
     XXH64_canonical_t sums[BLOCKS];
     for (size_t at = 0; at < len; at += BLOCK)
@@ -96,11 +104,11 @@ START_TEST(a_digest_does_not_depend_on_the_pieces)
     char expected[BLOCK_DIGEST_HEX + 1];
     block_digest_hash128(sums, sizeof sums, expected);
 
-    for (size_t i = 0; i < sizeof pieces / sizeof pieces[0]; i++) {
+    FOR_EACH (piece_size, piece_sizes) {
         struct block_digest *digest = block_digest_new();
         ck_assert_ptr_nonnull(digest);
-        for (size_t at = 0; at < len; at += pieces[i])
-            block_digest_add(digest, bytes + at, MIN(pieces[i], len - at));
+        for (size_t at = 0; at < len; at += *piece_size)
+            block_digest_add(digest, bytes + at, MIN(*piece_size, len - at));
 
         char found[BLOCK_DIGEST_HEX + 1];
         block_digest_finish(digest, found);
@@ -116,10 +124,11 @@ int main(void)
         bytes[i] = (unsigned char)XXH64(&i, sizeof i, 0);
 
     const TTest *const none[] = {NULL};
-    Suite *suite = suite_create("fast_hashes");
+    Suite *suite = suite_create("common_fast_hashes");
     TCase *tests = suite_case(suite, "fast_hashes", none);
-    tcase_add_loop_test(tests, crcs_equal_their_definition, 0, sizeof crcs / sizeof crcs[0]);
-    tcase_add_loop_test(tests, block_hashes_equal_the_librarys, 0, 2);
-    tcase_add_loop_test(tests, a_digest_does_not_depend_on_the_pieces, 0, 2);
+    tcase_add_loop_test(tests, crcs_equal_their_definition, 0, ROW_COUNT(crcs));
+    tcase_add_loop_test(tests, block_hashes_equal_the_librarys, 0, ROW_COUNT(seeds));
+    tcase_add_loop_test(tests, a_digest_does_not_depend_on_the_pieces, 0,
+                        ROW_COUNT(object_lengths));
     return suite_run(suite);
 }

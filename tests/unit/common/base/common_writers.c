@@ -7,7 +7,7 @@
 #include "common/format/network/url.h"
 #include "tests/unit/suite.h"
 
-static void expect(struct buf *out, const char *text)
+static void assert_text_and_free(struct buf *out, const char *text)
 {
     ck_assert(buf_ok(out));
     ck_assert_str_eq(buf_text(out), text);
@@ -32,8 +32,9 @@ START_TEST(commas_separate_members_and_elements)
     json_put_decimal(&out, "endless", INFINITY, 2);
     json_close_object(&out);
 
-    expect(&out, "{\"none\":[],\"some\":[18446744073709551615,-9223372036854775808,{},null],"
-                 "\"yes\":true,\"half\":0.50,\"endless\":null}");
+    assert_text_and_free(
+        &out, "{\"none\":[],\"some\":[18446744073709551615,-9223372036854775808,{},null],"
+              "\"yes\":true,\"half\":0.50,\"endless\":null}");
 }
 END_TEST
 
@@ -45,7 +46,7 @@ START_TEST(text_cannot_pass_for_structure)
     json_put_bytes(&out, "b", "[\n", 2);
     json_put_raw(&out, "c", "[]");
     json_close_object(&out);
-    expect(&out, "{\"a\\\"\":\"{\",\"b\":\"[\\u000a\",\"c\":[]}");
+    assert_text_and_free(&out, "{\"a\\\"\":\"{\",\"b\":\"[\\u000a\",\"c\":[]}");
 }
 END_TEST
 
@@ -61,7 +62,7 @@ START_TEST(a_comma_goes_before_a_line_break)
         json_close_object(&out);
         json_break(&out);
     }
-    expect(&out, "{\n\"a\":1,\n\"b\":-1}\n{\n\"a\":1,\n\"b\":-1}\n");
+    assert_text_and_free(&out, "{\n\"a\":1,\n\"b\":-1}\n{\n\"a\":1,\n\"b\":-1}\n");
 }
 END_TEST
 
@@ -73,7 +74,8 @@ START_TEST(parameters_are_separated_and_encoded)
     url_put_flag(&url, "local");
     url_put_uint(&url, "limit", 7);
     url_put_bytes(&url, "end", "\0", 1);
-    expect(&url, "http://host:1/admin/keys?start=/a%20b%26c%3Dd%3F%2B&local&limit=7&end=%00");
+    assert_text_and_free(
+        &url, "http://host:1/admin/keys?start=/a%20b%26c%3Dd%3F%2B&local&limit=7&end=%00");
 }
 END_TEST
 
@@ -82,7 +84,7 @@ int main(void)
     const TTest *const tests[] = {commas_separate_members_and_elements,
                                   text_cannot_pass_for_structure, a_comma_goes_before_a_line_break,
                                   parameters_are_separated_and_encoded, NULL};
-    Suite *suite = suite_create("writers");
+    Suite *suite = suite_create("common_writers");
     suite_case(suite, "writers", tests);
     return suite_run(suite);
 }

@@ -18,16 +18,21 @@
 #include "common/format/objects/meta.h"
 #include "tests/unit/rows.h"
 
-enum { PARTS = 60 };
+/* The sizes of this many random parts do not fit into a label. */
+enum { MANY_PARTS = 60 };
 
-static const struct client_key key = {true, {1}}, other_key = {true, {2}};
-static const struct key name = {.bytes = "/b/a", .len = 4},
-                        other_name = {.bytes = "/b/c", .len = 4};
+/* Every object here is encrypted with `key`, and has this `name` and `id`. */
+static const struct client_key key = {.is_set = true, .bytes = {1}};
+static const struct key name = {.bytes = "/b/a", .len = 4};
 static const unsigned char id[OBJECT_ID_SIZE] = {3};
-static unsigned char frame[FRAME_MAX];
+
+static const struct client_key other_key = {.is_set = true, .bytes = {2}};
+static const struct key other_name = {.bytes = "/b/c", .len = 4};
+
+static unsigned char frame[FRAME_MAX]; /* The frame that was last sealed or opened. */
 static unsigned seed = 1;
 
-static size_t below(size_t limit)
+static size_t random_below(size_t limit)
 {
     return (size_t)rand_r(&seed) % limit;
 }
@@ -42,7 +47,8 @@ static void add_segment(struct buf *stored, struct buf *plain, struct segment se
             frame[FRAME_HEAD + i] = (unsigned char)((plain->len + i) % 251);
         buf_add(plain, frame + FRAME_HEAD, len);
         segment.size -= len;
-        ck_assert(frames_seal(frames, frame, len, segment.part, !segment.size));
+        bool is_last = segment.size == 0;
+        ck_assert(frames_seal(frames, frame, len, segment.part, is_last));
         buf_add(stored, frame, len + FRAME_OVERHEAD);
     } while (segment.size);
     frames_free(frames);
@@ -61,28 +67,28 @@ static bool open_at(struct frames *frames, const struct buf *stored, uint64_t *o
     return ok;
 }
 
-START_TEST(which_layouts_are_valid)
+START_TEST(a_layout_must_be_well_formed_and_match_the_stored_size)
 {
     static const struct {
         const char *name, *layout;
-        uint64_t stored;
+        uint64_t stored; /* The plain size, and the overhead of one frame for each part. */
         bool is_valid;
     } rows[] = {
-        {"a gap", "25 2x10 7:1x5\nmore", 193, true},
-        {"no sizes", "25 2 7:1", 193, true},
-        {"no sizes, and too many stored bytes", "25 2 7:1", 1000, false},
-        {"an empty part", "0 1x0", 56, true},
-        {"the last part number", "1 10000:1x1", 57, true},
-        {"beyond it", "2 10000:2x1", 114, false},
-        {"another stored size", "25 2x10 7:1x5", 194, false},
-        {"another plain size", "24 2x10 7:1x5", 193, false},
-        {"a repeated part", "25 2x10 2:1x5", 193, false},
-        {"the part number 0", "1 0:1x1", 57, false},
-        {"an empty run", "1 0x5 1x1", 57, false},
-        {"some sizes", "20 2x10 1", 188, false},
-        {"no run", "0", 56, false},
-        {"trailing text", "1 1x1 ", 57, false},
-        {"an overflow", "0 2x9223372036854775808", 56, false},
+        {"a gap", "25 2x10 7:1x5\nmore", 25 + 3 * FRAME_OVERHEAD, .is_valid = true},
+        {"no sizes", "25 2 7:1", 25 + 3 * FRAME_OVERHEAD, .is_valid = true},
+        {"no sizes, and too many stored bytes", "25 2 7:1", 1000, .is_valid = false},
+        {"an empty part", "0 1x0", FRAME_OVERHEAD, .is_valid = true},
+        {"the last part number", "1 10000:1x1", 1 + FRAME_OVERHEAD, .is_valid = true},
+        {"beyond the last part number", "2 10000:2x1", 2 + 2 * FRAME_OVERHEAD, .is_valid = false},
+        {"another stored size", "25 2x10 7:1x5", 26 + 3 * FRAME_OVERHEAD, .is_valid = false},
+        {"another plain size", "24 2x10 7:1x5", 25 + 3 * FRAME_OVERHEAD, .is_valid = false},
+        {"a repeated part", "25 2x10 2:1x5", 25 + 3 * FRAME_OVERHEAD, .is_valid = false},
+        {"the part number 0", "1 0:1x1", 1 + FRAME_OVERHEAD, .is_valid = false},
+        {"an empty run", "1 0x5 1x1", 1 + FRAME_OVERHEAD, .is_valid = false},
+        {"some sizes", "20 2x10 1", 20 + 3 * FRAME_OVERHEAD, .is_valid = false},
+        {"no run", "0", FRAME_OVERHEAD, .is_valid = false},
+        {"trailing text", "1 1x1 ", 1 + FRAME_OVERHEAD, .is_valid = false},
+        {"an overflow", "0 2x9223372036854775808", FRAME_OVERHEAD, .is_valid = false},
     };
 
     struct segment_cursor cursor;
@@ -91,49 +97,67 @@ START_TEST(which_layouts_are_valid)
 }
 END_TEST
 
-START_TEST(which_orders_of_frames_are_accepted)
+/* Opens full frames of `stored` in this order until one fails. The letter 'a' is the first frame.
+ * Returns the letters of those that opened, and a dot if the object may end there. The reader knows
+ * the layout unless `span` is NULL. */
+static struct buf open_in_order(const struct buf *stored, const char *order,
+                                const struct frame_span *span)
 {
-    /* The frames are "ab" of part 1, "cd" of part 2, "ef" of its second attempt, and "gh" of a
-     * single PUT. A result has the frames that open, and a dot if the object may end there. */
+    struct frames *frames = frames_new(&key, &name, id);
+    if (span)
+        frames_expect(frames, span);
+
+    struct buf opened = BUF_INIT;
+    SCOPED_BUF text = BUF_INIT;
+    for (const char *letter = order; *letter; letter++) {
+        uint64_t offset = (uint64_t)(*letter - 'a') * FRAME_MAX;
+        if (!open_at(frames, stored, &offset, &text))
+            break;
+        buf_addc(&opened, *letter);
+    }
+    if (frames_may_end(frames))
+        buf_addc(&opened, '.');
+    frames_free(frames);
+    return opened;
+}
+
+START_TEST(frames_open_only_in_their_original_order)
+{
     static const struct {
-        const char *name, *order, *with_layout, *without;
+        const char *name, *order, *with_layout, *without_layout;
     } rows[] = {
-        {"intact", "abcd", "abcd.", "abcd."},
-        {"cut within a part", "abc", "abc", "abc"},
-        {"cut after a part", "ab", "ab", "ab."},
-        {"swapped frames", "ba", "", ""},
-        {"swapped parts", "cdab", "", "cd."},
-        {"a repeated frame", "aa", "a", "a"},
-        {"a repeated part", "abab", "ab", "ab."},
-        {"another part's frame", "ad", "a", "a"},
-        {"another attempt's frame", "abcf", "abc", "abc"},
-        {"a part after the end", "abcdef", "abcd.", "abcd."},
-        {"a part after a single PUT", "ghab", "", "gh."},
+        {"intact", "abcd", .with_layout = "abcd.", .without_layout = "abcd."},
+        {"cut within a part", "abc", .with_layout = "abc", .without_layout = "abc"},
+        {"cut after a part", "ab", .with_layout = "ab", .without_layout = "ab."},
+        {"swapped frames", "ba", .with_layout = "", .without_layout = ""},
+        {"swapped parts", "cdab", .with_layout = "", .without_layout = "cd."},
+        {"a repeated frame", "aa", .with_layout = "a", .without_layout = "a"},
+        {"a repeated part", "abab", .with_layout = "ab", .without_layout = "ab."},
+        {"another part's frame", "ad", .with_layout = "a", .without_layout = "a"},
+        {"another attempt's frame", "abcf", .with_layout = "abc", .without_layout = "abc"},
+        {"a part after the end", "abcdef", .with_layout = "abcd.", .without_layout = "abcd."},
+        {"a part after a single PUT", "ghab", .with_layout = "", .without_layout = "gh."},
     };
 
-    SCOPED_BUF stored = BUF_INIT, text = BUF_INIT;
+    /* The frames are "ab" of part 1, "cd" of part 2, "ef" of its second attempt, and "gh" of a
+     * single PUT. The layout describes "abcd". */
+    enum { TWO_FRAMES = 2 * FRAME_TEXT };
+    SCOPED_BUF stored = BUF_INIT;
+    SCOPED_BUF plain = BUF_INIT;
+    add_segment(&stored, &plain, (struct segment){.part = 1, .size = TWO_FRAMES});
+    add_segment(&stored, &plain, (struct segment){.part = 2, .size = TWO_FRAMES});
     struct frame_span span = {0};
+    ck_assert(segments_read_layout(&span.cursor, "262144 2x131072", stored.len));
+    add_segment(&stored, &plain, (struct segment){.part = 2, .size = TWO_FRAMES});
+    add_segment(&stored, &plain, (struct segment){.part = 0, .size = TWO_FRAMES});
 
-    /* Each digit is the part number of a segment with two full frames. */
-    for (const char *part = "1220"; *part; part++)
-        add_segment(&stored, &text, (struct segment){(unsigned)(*part - '0'), 131072});
-    ck_assert(segments_read_layout(&span.cursor, "262144 2x131072", stored.len / 2));
+    FOR_EACH (row, rows) {
+        SCOPED_BUF with_layout = open_in_order(&stored, row->order, &span);
+        ck_row(strcmp(buf_text(&with_layout), row->with_layout) == 0);
 
-    FOR_EACH (row, rows)
-        for (int has_layout = 0; has_layout <= 1; has_layout++) {
-            struct frames *frames = frames_new(&key, &name, id);
-            SCOPED_BUF opened = BUF_INIT;
-            if (has_layout)
-                frames_expect(frames, &span);
-            for (const char *at = row->order;
-                 *at &&
-                 open_at(frames, &stored, &(uint64_t){(uint64_t)(*at - 'a') * FRAME_MAX}, &text);
-                 at++)
-                buf_addc(&opened, *at);
-            buf_adds(&opened, frames_may_end(frames) ? "." : "");
-            ck_row(!strcmp(buf_text(&opened), has_layout ? row->with_layout : row->without));
-            frames_free(frames);
-        }
+        SCOPED_BUF without_layout = open_in_order(&stored, row->order, NULL);
+        ck_row(strcmp(buf_text(&without_layout), row->without_layout) == 0);
+    }
 }
 END_TEST
 
@@ -146,21 +170,23 @@ START_TEST(a_frame_is_bound_to_its_object)
         const struct key *object;
         const unsigned char *id;
         uint64_t size;
+        bool opens;
     } rows[] = {
-        {"the right values", &key, &name, id, FRAME_TEXT + 1},
-        {"another key", &other_key, &name, id, FRAME_TEXT + 1},
-        {"another name", &key, &other_name, id, FRAME_TEXT + 1},
-        {"another ID", &key, &name, other_id, FRAME_TEXT + 1},
-        {"an object that ends here", &key, &name, id, FRAME_TEXT},
+        {"the right values", &key, &name, id, FRAME_TEXT + 1, .opens = true},
+        {"another key", &other_key, &name, id, FRAME_TEXT + 1, .opens = false},
+        {"another name", &key, &other_name, id, FRAME_TEXT + 1, .opens = false},
+        {"another ID", &key, &name, other_id, FRAME_TEXT + 1, .opens = false},
+        {"an object that ends here", &key, &name, id, FRAME_TEXT, .opens = false},
     };
 
     SCOPED_BUF stored = BUF_INIT, text = BUF_INIT;
-    add_segment(&stored, &text, (struct segment){0, FRAME_TEXT + 1});
+    add_segment(&stored, &text, (struct segment){.part = 0, .size = FRAME_TEXT + 1});
     FOR_EACH (row, rows) {
         struct frames *frames = frames_new(row->key, row->object, row->id);
         frames_expect(frames, &(struct frame_span){.cursor = segments_single(row->size)});
-        /* The frame opens only in the first row. */
-        ck_row(open_at(frames, &stored, &(uint64_t){0}, &text) == (row == rows));
+
+        uint64_t offset = 0;
+        ck_row(open_at(frames, &stored, &offset, &text) == row->opens);
         frames_free(frames);
     }
 }
@@ -171,9 +197,11 @@ START_TEST(no_changed_label_is_valid)
     SCOPED_BUF lines = BUF_INIT, unused = BUF_INIT;
     struct cipher_label label;
 
-    ck_assert(cipher_label_make(&label, &key, &name, NULL, true));
-    ck_assert(cipher_label_join(&lines, &unused, &label, (struct segment[]){{1, 10}, {7, 5}}, 2));
-    char *text = strchr(lines.data, ' ') + 1;
+    const bool is_upload = true;
+    ck_assert(cipher_label_make(&label, &key, &name, NULL, is_upload));
+    const struct segment parts[] = {{.part = 1, .size = 10}, {.part = 7, .size = 5}};
+    ck_assert(cipher_label_join(&lines, &unused, &label, parts, ROW_COUNT(parts)));
+    char *text = strchr(lines.data, ' ') + 1; /* The header's value follows its name. */
     ck_assert(cipher_label_parse(&label, text));
 
     /* A label is valid only for its encryption key and its object's name. */
@@ -184,9 +212,8 @@ START_TEST(no_changed_label_is_valid)
     /* A changed bit anywhere makes it invalid. */
     for (char *at = text; *at; at++) {
         *at ^= 1;
-        ck_assert_msg(!cipher_label_parse(&label, text) ||
-                          cipher_label_verify(&label, &key, &name) != CIPHER_VALID,
-                      "%s", text);
+        if (cipher_label_parse(&label, text))
+            ck_assert_msg(cipher_label_verify(&label, &key, &name) != CIPHER_VALID, "%s", text);
         *at ^= 1;
     }
 }
@@ -199,51 +226,74 @@ static void check_ranges(const struct buf *lines, const struct buf *stored, cons
 {
     const struct meta meta = {.stored_size = stored->len, .headers = lines->data};
     struct cipher_label label;
+    ck_assert(cipher_label_read(&label, &meta));
+    ck_assert_int_eq(cipher_label_verify(&label, &key, &name), CIPHER_VALID);
     struct segment_cursor first;
-    ck_assert(cipher_label_read(&label, &meta) &&
-              cipher_label_verify(&label, &key, &name) == CIPHER_VALID);
-    ck_assert(cipher_label_segments(&label, stored->len, &first) && first.has_size == has_sizes);
+    ck_assert(cipher_label_segments(&label, stored->len, &first));
+    ck_assert(first.has_size == has_sizes);
     ck_assert_uint_eq(meta_client_size(&meta), plain->len);
+
     for (int round = 0; round < 8; round++) {
-        size_t offset = below(plain->len),
-               length = round ? 1 + below(plain->len - offset) : plain->len - offset;
+        /* The first range extends to the end of the object. */
+        size_t offset = random_below(plain->len);
+        size_t rest = plain->len - offset;
+        size_t length = round == 0 ? rest : 1 + random_below(rest);
+
         struct frame_span span = segments_span(first, stored->len, offset, length);
         struct frames *frames = frames_new(&key, &name, id);
         SCOPED_BUF text = BUF_INIT;
         frames_expect(frames, &span);
         while (span.offset < span.end)
             ck_assert(open_at(frames, stored, &span.offset, &text));
-        ck_assert(text.len >= span.skip + length &&
-                  (!has_sizes || text.len < length + FRAME_TEXT + FRAME_TEXT));
+
+        ck_assert_uint_ge(text.len, span.skip + length);
+        if (has_sizes)
+            ck_assert_uint_lt(text.len, length + FRAME_TEXT + FRAME_TEXT);
         ck_assert(!memcmp(text.data + span.skip, plain->data + offset, length));
         frames_free(frames);
     }
 }
 
+/* Returns the size of one or two frames, give or take a byte, or sometimes a few bytes. */
+static size_t random_part_size(void)
+{
+    if (random_below(3) == 0)
+        return 1 + random_below(9);
+    size_t full_frames = 1 + random_below(2);
+    return FRAME_TEXT * full_frames - 1 + random_below(3);
+}
+
 START_TEST(random_ranges_decrypt_to_their_text)
 {
-    for (size_t round = 0; round < 12; round++) {
-        SCOPED_BUF stored = BUF_INIT, plain = BUF_INIT, lines = BUF_INIT, indexed = BUF_INIT;
-        struct segment segments[PARTS];
-        struct cipher_label upload;
-        size_t count = round ? round : PARTS;
-
-        for (size_t i = 0; i < count; i++) {
-            segments[i].part = (i ? segments[i - 1].part : 0) + 1 + !below(4);
-            segments[i].size = below(3) ? FRAME_TEXT * (1 + below(2)) - 1 + below(3) : 1 + below(9);
+    static const size_t part_counts[] = {MANY_PARTS, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11};
+    FOR_EACH (count, part_counts) {
+        SCOPED_BUF stored = BUF_INIT;
+        SCOPED_BUF plain = BUF_INIT;
+        struct segment segments[MANY_PARTS];
+        unsigned part = 0;
+        for (size_t i = 0; i < *count; i++) {
+            bool skips_a_number = random_below(4) == 0;
+            part += skips_a_number ? 2 : 1;
+            size_t size = random_part_size();
+            segments[i] = (struct segment){.part = part, .size = size};
             add_segment(&stored, &plain, segments[i]);
-            ck_assert_uint_eq(segment_plain_size(segment_stored_size(segments[i].size)),
-                              segments[i].size);
+            ck_assert_uint_eq(segment_plain_size(segment_stored_size(size)), size);
         }
 
-        ck_assert(cipher_label_make(&upload, &key, &name, id, true));
-        ck_assert(cipher_label_join(&lines, &indexed, &upload, segments, count));
+        struct cipher_label upload;
+        const bool is_upload = true;
+        ck_assert(cipher_label_make(&upload, &key, &name, id, is_upload));
+        SCOPED_BUF lines = BUF_INIT;
+        SCOPED_BUF index_lines = BUF_INIT;
+        ck_assert(cipher_label_join(&lines, &index_lines, &upload, segments, *count));
 
-        /* The sizes of PARTS parts do not fit into the label. They go into a second label, which
-         * only the index keeps. */
-        check_ranges(&lines, &stored, &plain, count < PARTS);
-        buf_adds(&lines, buf_text(&indexed));
-        check_ranges(&lines, &stored, &plain, true);
+        bool has_sizes = *count < MANY_PARTS;
+        check_ranges(&lines, &stored, &plain, has_sizes);
+
+        /* Sizes that do not fit go into a second label, which only the index keeps. */
+        buf_adds(&lines, buf_text(&index_lines));
+        has_sizes = true;
+        check_ranges(&lines, &stored, &plain, has_sizes);
     }
 }
 END_TEST
@@ -254,17 +304,20 @@ struct unsized {
     struct segment_cursor first;
 };
 
-static struct unsized draw_unsized(void)
+static struct unsized random_unsized(void)
 {
     enum { COUNT = 12 };
     struct unsized object = {0};
     struct segment segments[COUNT];
     for (unsigned i = 0; i < COUNT; i++) {
-        segments[i] = (struct segment){2 * i + 1, FRAME_TEXT * (1 + below(4)) - 1 + below(3)};
+        size_t full_frames = 1 + random_below(4);
+        size_t size = FRAME_TEXT * full_frames - 1 + random_below(3);
+        segments[i] = (struct segment){.part = 2 * i + 1, .size = size};
         add_segment(&object.stored, &object.plain, segments[i]);
     }
 
-    segments_add_layout(&object.layout, segments, COUNT, false);
+    const bool with_sizes = false;
+    segments_add_layout(&object.layout, segments, COUNT, with_sizes);
     ck_assert(segments_read_layout(&object.first, object.layout.data, object.stored.len));
     return object;
 }
@@ -303,16 +356,20 @@ static struct frame_span read_cached(const struct unsized *object, struct layout
  * remembers the frames up to `reached`, so no later read decrypts them only to skip them. */
 START_TEST(no_frame_is_skipped_twice)
 {
-    struct unsized object = draw_unsized();
+    struct unsized object = random_unsized();
     for (unsigned char round = 0; round < 8; round++) {
         const struct layout_id layout_id = {.layout_seal = {1, round}, .stored = object.stored.len};
         size_t reached = 0;
         for (int i = 0; i < 20; i++) {
-            size_t offset = below(object.plain.len);
-            size_t length = 1 + below(object.plain.len - offset) % 200000;
+            size_t offset = random_below(object.plain.len);
+            size_t length = 1 + random_below(object.plain.len - offset) % 200000;
             struct frame_span span = read_cached(&object, layout_id, offset, length);
 
-            ck_assert(span.skip < FRAME_TEXT || offset - span.skip >= reached);
+            /* If the read skips a complete frame, it has started after all known frames. */
+            if (span.skip >= FRAME_TEXT)
+                ck_assert_uint_ge(offset - span.skip, reached);
+
+            /* A read within the known frames fetches little more than its range. */
             if (offset + length <= reached)
                 ck_assert_uint_lt(span.end - span.offset, length + (size_t)3 * FRAME_MAX);
             else
@@ -326,31 +383,45 @@ END_TEST
 /* A read of the last byte begins after offset 0 only if the cache knows the object. */
 START_TEST(the_cache_keeps_objects_apart)
 {
-    struct unsized object = draw_unsized();
+    struct unsized object = random_unsized();
     const size_t stored = object.stored.len, last = object.plain.len - 1;
     const struct {
         const char *name;
         struct layout_id id;
         bool is_known;
     } rows[] = {
-        {"the first read", {{2}, "a", stored}, false},
-        {"another seal", {{3}, "a", stored}, false},
-        {"another MD5", {{2}, "b", stored}, false},
-        {"another size", {{2}, "a", stored + 1}, false},
-        {"the second read", {{2}, "a", stored}, true},
+        {"the first read", {.layout_seal = {2}, .md5 = "a", .stored = stored}, .is_known = false},
+        {"another seal", {.layout_seal = {3}, .md5 = "a", .stored = stored}, .is_known = false},
+        {"another MD5", {.layout_seal = {2}, .md5 = "b", .stored = stored}, .is_known = false},
+        {"another size", {.layout_seal = {2}, .md5 = "a", .stored = stored + 1}, .is_known = false},
+        {"the second read", {.layout_seal = {2}, .md5 = "a", .stored = stored}, .is_known = true},
     };
-    FOR_EACH (row, rows)
-        ck_row((read_cached(&object, row->id, last, 1).offset > 0) == row->is_known);
+    FOR_EACH (row, rows) {
+        struct frame_span span = read_cached(&object, row->id, last, 1);
+        ck_row((span.offset > 0) == row->is_known);
+    }
+    free_unsized(&object);
+}
+END_TEST
 
-    /* A read whose object is evicted must not teach the object that takes its slot. */
-    struct layout_read evicted = {.id = {{4}, "", stored}}, other = evicted;
+START_TEST(a_read_of_an_evicted_object_does_not_teach_the_next_object_in_its_slot)
+{
+    struct unsized object = random_unsized();
+    const size_t last = object.plain.len - 1;
+
+    /* Start a read, and then fill the cache with other objects until one takes its slot. */
+    struct layout_read evicted = {.id = {.layout_seal = {4}, .stored = object.stored.len}};
+    struct layout_read other = evicted;
     (void)layout_cache_span(&evicted, object.first, 0, 1);
     for (int i = 0; i < LAYOUT_CACHE_OBJECTS; i++) {
         other.id.stored++;
         (void)layout_cache_span(&other, object.first, 0, 1);
     }
     ck_assert_uint_eq(other.slot, evicted.slot);
+
     layout_cache_learn(&evicted, &(struct frame_head){.is_last = true, .length = 1});
+
+    /* The cache knows nothing about the other object, so a read of its last byte starts at 0. */
     ck_assert_uint_eq(read_cached(&object, other.id, last, 1).offset, 0);
     free_unsized(&object);
 }
@@ -358,15 +429,17 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {which_layouts_are_valid,
-                                  which_orders_of_frames_are_accepted,
-                                  a_frame_is_bound_to_its_object,
-                                  no_changed_label_is_valid,
-                                  random_ranges_decrypt_to_their_text,
-                                  no_frame_is_skipped_twice,
-                                  the_cache_keeps_objects_apart,
-                                  NULL};
-    Suite *suite = suite_create("frames");
+    const TTest *const tests[] = {
+        a_layout_must_be_well_formed_and_match_the_stored_size,
+        frames_open_only_in_their_original_order,
+        a_frame_is_bound_to_its_object,
+        no_changed_label_is_valid,
+        random_ranges_decrypt_to_their_text,
+        no_frame_is_skipped_twice,
+        the_cache_keeps_objects_apart,
+        a_read_of_an_evicted_object_does_not_teach_the_next_object_in_its_slot,
+        NULL};
+    Suite *suite = suite_create("common_frames");
     suite_case(suite, "frames", tests);
     return suite_run(suite);
 }

@@ -4,18 +4,18 @@
 #include <string.h>
 
 #include "common/format/network/scheme.h"
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 
-#define COUNT(rows) (sizeof(rows) / sizeof *(rows))
+enum { NO_FLAGS = 0 };
 
-static struct address address;
+static struct address address; /* The result of the last parse(). */
 
 static const char *parse(const char *text, unsigned flags)
 {
     return address_parse(&address, text, strlen(text), flags);
 }
 
-static void assert_name(const char *text, const char *expected)
+static void assert_volume_name(const char *text, const char *expected)
 {
     char name[VOLUME_NAME_MAX + 1];
     const char *why = address_volume_name(text, strlen(text), name);
@@ -56,24 +56,26 @@ START_TEST(volume_names_keep_their_spelling)
         "host:1/{a}[b]|^`;=+",
     };
 
-    for (size_t i = 0; i < COUNT(names); i++)
-        assert_name(names[i], names[i]);
+    FOR_EACH (name, names)
+        assert_volume_name(*name, *name);
 }
 END_TEST
 
 START_TEST(ordinary_variations_give_the_same_name)
 {
-    assert_name("HTTP://Host:1", "Host:1");
-    assert_name(" \tHttp://Host:1/a// ", "Host:1/a");
-    assert_name("http://[::1]:1/", "[::1]:1");
-    assert_name("http://newvolume.server", "newvolume.server:80");
-    assert_name("http://[::1]/a:1/", "[::1]:80/a:1");
+    assert_volume_name("HTTP://Host:1", "Host:1");
+    assert_volume_name(" \tHttp://Host:1/a// ", "Host:1/a");
+    assert_volume_name("http://[::1]:1/", "[::1]:1");
+    assert_volume_name("http://newvolume.server", "newvolume.server:80");
+    assert_volume_name("http://[::1]/a:1/", "[::1]:80/a:1");
 }
 END_TEST
 
-START_TEST(the_cause_is_named)
+START_TEST(a_refused_volume_name_has_a_message_that_names_the_cause)
 {
-    static const char *const rows[][2] = {
+    static const struct {
+        const char *text, *cause;
+    } rows[] = {
         {"", "host is missing"},
         {"http://", "host is missing"},
         {"http:/host:1", "followed by '://'"},
@@ -103,22 +105,31 @@ START_TEST(the_cause_is_named)
     };
 
     char name[VOLUME_NAME_MAX + 1];
-    for (size_t i = 0; i < COUNT(rows); i++)
-        assert_cause(rows[i][0], address_volume_name(rows[i][0], strlen(rows[i][0]), name),
-                     rows[i][1]);
+    FOR_EACH (row, rows) {
+        const char *why = address_volume_name(row->text, strlen(row->text), name);
+        assert_cause(row->text, why, row->cause);
+    }
+}
+END_TEST
 
-    assert_cause("path", parse("h:1/a", 0), "path");
-    assert_cause("IPv6", parse("[fe80:1]:1", 0), "IPv6");
+START_TEST(a_plain_address_needs_valid_ipv6_in_brackets_and_has_no_path)
+{
+    assert_cause("path", parse("h:1/a", NO_FLAGS), "path");
+    assert_cause("IPv6", parse("[fe80:1]:1", NO_FLAGS), "IPv6");
 }
 END_TEST
 
 START_TEST(the_scheme_must_match_tls)
 {
-    url_scheme_set(true);
-    assert_name("https://h:1", "h:1");
-    assert_name("http://h:1", "h:1");
-    ck_assert_ptr_null(parse("HTTPS://h", 0));
-    assert_cause("http", parse("http://h", 0), "TLS is on");
+    url_scheme_set(true); /* This turns TLS on. */
+
+    /* A volume's name may have either scheme. */
+    assert_volume_name("https://h:1", "h:1");
+    assert_volume_name("http://h:1", "h:1");
+
+    /* Any other address needs https, unless the caller accepts any scheme. */
+    ck_assert_ptr_null(parse("HTTPS://h", NO_FLAGS));
+    assert_cause("http", parse("http://h", NO_FLAGS), "TLS is on");
     ck_assert_ptr_null(parse("http://h", ADDRESS_ANY_SCHEME));
     url_scheme_set(false);
 }
@@ -134,107 +145,143 @@ START_TEST(an_address_is_split_into_parts)
     ck_assert_ptr_eq(address.text, text + strlen("SOCKS5H://"));
     ck_assert_str_eq(address.text + address.authority_len, "/a/");
     ck_assert_str_eq(address.text + address.len, "/");
+}
+END_TEST
 
-    /* The scheme and the port are optional. */
-    ck_assert_ptr_null(parse("Host", 0));
+START_TEST(the_scheme_and_the_port_are_optional)
+{
+    ck_assert_ptr_null(parse("Host", NO_FLAGS));
     ck_assert_str_eq(address.scheme, "");
     ck_assert_str_eq(address.host, "Host");
     ck_assert_uint_eq(address.port, 0);
 }
 END_TEST
 
-START_TEST(long_addresses_are_refused)
+START_TEST(a_host_must_fit_its_buffer)
 {
     static char text[ADDRESS_URL_SIZE];
+
     memset(text, 'a', ADDRESS_HOST_SIZE - 1);
-    ck_assert_ptr_null(parse(text, 0));
+    ck_assert_ptr_null(parse(text, NO_FLAGS));
+
     memset(text, 'a', ADDRESS_HOST_SIZE);
-    assert_cause("host", parse(text, 0), "too long");
+    assert_cause("host", parse(text, NO_FLAGS), "too long");
+}
+END_TEST
+
+START_TEST(an_overlong_path_is_refused)
+{
+    static char text[ADDRESS_URL_SIZE]; /* This becomes "a/aaa...". */
     memset(text, 'a', sizeof text - 1);
     text[1] = '/';
+
     assert_cause("path", parse(text, ADDRESS_PATH), "too long");
 }
 END_TEST
 
-/* Each row has the text and the host that it names. */
-START_TEST(a_listener_needs_a_port_but_no_host)
+START_TEST(a_listener_needs_no_host)
 {
-    static const char *const rows[][2] = {
+    static const struct {
+        const char *text, *host;
+    } rows[] = {
         {"9000", ""},          {":9000", ""},     {"*:9000", "*"}, {" 0.0.0.0:9000 ", "0.0.0.0"},
         {"[::1]:9000", "::1"}, {":::9000", "::"},
     };
-    static const char *const bad[] = {"", "host", "host:", "65536", "[::1]", "http://host:1"};
 
-    for (size_t i = 0; i < COUNT(rows); i++) {
-        ck_assert_ptr_null(address_parse_listener(&address, rows[i][0]));
-        ck_assert_str_eq(address.host, rows[i][1]);
+    FOR_EACH (row, rows) {
+        ck_assert_ptr_null(address_parse_listener(&address, row->text));
+        ck_assert_str_eq(address.host, row->host);
         ck_assert_uint_eq(address.port, 9000);
     }
+}
+END_TEST
 
-    /* Port 0 is accepted. */
+START_TEST(a_listener_may_have_port_0)
+{
     ck_assert_ptr_null(address_parse_listener(&address, "0"));
+}
+END_TEST
 
-    for (size_t i = 0; i < COUNT(bad); i++)
-        ck_assert_msg(address_parse_listener(&address, bad[i]), "accepted '%s'", bad[i]);
+START_TEST(a_listener_without_a_valid_port_or_with_a_scheme_is_refused)
+{
+    static const char *const texts[] = {"", "host", "host:", "65536", "[::1]", "http://host:1"};
+
+    FOR_EACH (text, texts) {
+        const char *why = address_parse_listener(&address, *text);
+        ck_assert_msg(why != NULL, "accepted '%s'", *text);
+    }
 }
 END_TEST
 
 START_TEST(only_exact_loopback_hosts_are_recognized)
 {
-    static const char *const yes[] = {"127.0.0.1", "127.255.0.9", "::1", "localhost", "LocalHost"};
-    static const char *const no[] = {
+    static const char *const loopbacks[] = {"127.0.0.1", "127.255.0.9", "::1", "localhost",
+                                            "LocalHost"};
+    FOR_EACH (host, loopbacks)
+        ck_assert_msg(address_is_loopback(*host), "refused '%s'", *host);
+
+    static const char *const others[] = {
         "",     "0.0.0.0", "::",          "126.0.0.1",         "128.0.0.1",
         "127.", "127.1",   "127.example", "127.0.0.1.example", "localhost.example",
         "::10", "[::1]",   "127.0.0.1:80"};
-    for (size_t i = 0; i < COUNT(yes); i++)
-        ck_assert_msg(address_is_loopback(yes[i]), "refused '%s'", yes[i]);
-    for (size_t i = 0; i < COUNT(no); i++)
-        ck_assert_msg(!address_is_loopback(no[i]), "accepted '%s'", no[i]);
+    FOR_EACH (host, others)
+        ck_assert_msg(!address_is_loopback(*host), "accepted '%s'", *host);
 }
 END_TEST
 
 START_TEST(only_the_unspecified_addresses_are_wildcards)
 {
-    static const char *const no[] = {"", "*", "::1", "127.0.0.1", "10.0.0.0", "0.0.0.0.example"};
     ck_assert(address_is_wildcard("0.0.0.0"));
     ck_assert(address_is_wildcard("::"));
-    for (size_t i = 0; i < COUNT(no); i++)
-        ck_assert_msg(!address_is_wildcard(no[i]), "accepted '%s'", no[i]);
+
+    static const char *const others[] = {"",          "*",        "::1",
+                                         "127.0.0.1", "10.0.0.0", "0.0.0.0.example"};
+    FOR_EACH (host, others)
+        ck_assert_msg(!address_is_wildcard(*host), "accepted '%s'", *host);
 }
 END_TEST
 
 START_TEST(hosts_match_in_any_letter_case)
 {
     static const struct {
-        const char *a, *b;
-        bool same;
+        const char *name, *one, *other;
+        bool is_same;
     } rows[] = {
-        {"store1:3000", "Store1:3001/a:b", true},
-        {"store1", "STORE1:1", true},
-        {"[fe80::a]:1", "[FE80::A]:2", true},
-        {"[::1]:1", "[::2]:1", false},
-        {"store1:1", "store10:1", false},
-        {"store1:1", "store1.example:1", false},
-        {"", "store1:1", false},
-        {"", "", false},
+        {"another port and a path", "store1:3000", "Store1:3001/a:b", .is_same = true},
+        {"no port", "store1", "STORE1:1", .is_same = true},
+        {"IPv6", "[fe80::a]:1", "[FE80::A]:2", .is_same = true},
+        {"another IPv6 address", "[::1]:1", "[::2]:1", .is_same = false},
+        {"a longer name", "store1:1", "store10:1", .is_same = false},
+        {"a domain", "store1:1", "store1.example:1", .is_same = false},
+        {"one empty address", "", "store1:1", .is_same = false},
+        {"two empty addresses", "", "", .is_same = false},
     };
 
-    for (size_t i = 0; i < COUNT(rows); i++) {
-        ck_assert_msg(address_same_host(rows[i].a, rows[i].b) == rows[i].same, "row %zu", i);
-        ck_assert_msg(address_same_host(rows[i].b, rows[i].a) == rows[i].same, "row %zu", i);
+    FOR_EACH (row, rows) {
+        ck_row(address_same_host(row->one, row->other) == row->is_same);
+        ck_row(address_same_host(row->other, row->one) == row->is_same);
     }
+}
+END_TEST
 
+START_TEST(bare_ipv6_hosts_are_equal_in_any_letter_case)
+{
     ck_assert(address_hosts_equal("fe80::a", "FE80::A"));
     ck_assert(!address_hosts_equal("::1", "::2"));
+}
+END_TEST
 
-    /* A host is found in an address, with or without brackets. */
+START_TEST(a_host_is_found_in_an_address_with_or_without_brackets)
+{
     ck_assert(address_has_host("Store1:1/a", "store1"));
     ck_assert(address_has_host("[fe80::a]:1", "FE80::A"));
     ck_assert(address_has_host("[fe80::a]:1", "[FE80::A]"));
     ck_assert(!address_has_host("store10:1", "store1"));
+}
+END_TEST
 
-    /* In complete addresses, the host's case and final dot do not count, but the path's case
-     * does. */
+START_TEST(the_case_and_final_dot_of_a_host_do_not_count_but_the_case_of_a_path_does)
+{
     ck_assert(address_same("Store1.:1/a", "store1:1/a"));
     ck_assert(!address_same("store1:1/A", "store1:1/a"));
 }
@@ -242,17 +289,26 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {volume_names_keep_their_spelling,
-                                  ordinary_variations_give_the_same_name,
-                                  the_cause_is_named,
-                                  the_scheme_must_match_tls,
-                                  an_address_is_split_into_parts,
-                                  long_addresses_are_refused,
-                                  a_listener_needs_a_port_but_no_host,
-                                  only_exact_loopback_hosts_are_recognized,
-                                  only_the_unspecified_addresses_are_wildcards,
-                                  hosts_match_in_any_letter_case,
-                                  NULL};
+    const TTest *const tests[] = {
+        volume_names_keep_their_spelling,
+        ordinary_variations_give_the_same_name,
+        a_refused_volume_name_has_a_message_that_names_the_cause,
+        a_plain_address_needs_valid_ipv6_in_brackets_and_has_no_path,
+        the_scheme_must_match_tls,
+        an_address_is_split_into_parts,
+        the_scheme_and_the_port_are_optional,
+        a_host_must_fit_its_buffer,
+        an_overlong_path_is_refused,
+        a_listener_needs_no_host,
+        a_listener_may_have_port_0,
+        a_listener_without_a_valid_port_or_with_a_scheme_is_refused,
+        only_exact_loopback_hosts_are_recognized,
+        only_the_unspecified_addresses_are_wildcards,
+        hosts_match_in_any_letter_case,
+        bare_ipv6_hosts_are_equal_in_any_letter_case,
+        a_host_is_found_in_an_address_with_or_without_brackets,
+        the_case_and_final_dot_of_a_host_do_not_count_but_the_case_of_a_path_does,
+        NULL};
     Suite *suite = suite_create("common_address");
     (void)suite_case(suite, "address", tests);
     return suite_run(suite);

@@ -3,34 +3,38 @@
 #include <string.h>
 
 #include "common/format/erasure/code_option.h"
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 
 START_TEST(spaces_and_letter_case_do_not_matter)
 {
-    static const char *const cases[][2] = {{"4+2", "4+2"},
-                                           {" 8 + 4\t", "8+4"},
-                                           {"2\xc2\xa0+1", "2+1"},
-                                           {"off", "off"},
-                                           {" OFF ", "off"}};
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
-        struct code code = {3, 3};
+    static const struct {
+        const char *typed, *expected;
+    } rows[] = {
+        {"4+2", "4+2"},         {" 8 + 4\t", "8+4"},
+        {"2\xc2\xa0+1", "2+1"}, /* This has a no-break space. */
+        {"off", "off"},         {" OFF ", "off"},
+    };
+    FOR_EACH (row, rows) {
+        struct code code = {.data = 3, .parity = 3}; /* Even "off" must overwrite this. */
+        ck_assert_ptr_null(code_option_parse(row->typed, &code));
+
         char text[CODE_TEXT];
-        ck_assert_ptr_null(code_option_parse(cases[i][0], &code));
-        ck_assert_str_eq(code_text(code, text), cases[i][1]);
+        ck_assert_str_eq(code_text(code, text), row->expected);
     }
 }
 END_TEST
 
 START_TEST(a_refusal_names_its_cause)
 {
-    static const char *const cases[][2] = {
-        {"", "'+'"},        {"4", "'+'"},      {"4:2", "'+'"},        {"4+2+1", "'+'"},
-        {"offline", "'+'"}, {"EC:2", "MinIO"}, {"1+1", "2 to 8"},     {"260+2", "2 to 8"},
-        {"4+5", "1 to 4"},  {"4+0", "1 to 4"}, {"2+3", "more parity"}};
-    for (size_t i = 0; i < sizeof cases / sizeof *cases; i++) {
+    static const struct {
+        const char *typed, *cause;
+    } rows[] = {{"", "'+'"},        {"4", "'+'"},      {"4:2", "'+'"},        {"4+2+1", "'+'"},
+                {"offline", "'+'"}, {"EC:2", "MinIO"}, {"1+1", "2 to 8"},     {"260+2", "2 to 8"},
+                {"4+5", "1 to 4"},  {"4+0", "1 to 4"}, {"2+3", "more parity"}};
+    FOR_EACH (row, rows) {
         struct code code;
-        const char *why = code_option_parse(cases[i][0], &code);
-        ck_assert_msg(why && strstr(why, cases[i][1]), "'%s'", cases[i][0]);
+        const char *why = code_option_parse(row->typed, &code);
+        ck_assert_msg(why && strstr(why, row->cause), "'%s'", row->typed);
     }
 }
 END_TEST
@@ -46,12 +50,16 @@ START_TEST(without_spaces_it_agrees_with_the_stored_format)
         for (size_t i = 0; i < len; i++)
             text[i] = alphabet[(size_t)rand_r(&seed) % strlen(alphabet)];
 
-        struct code typed, stored;
-        bool valid = code_parse(text, len, &stored);
-        ck_assert_msg(valid == !code_option_parse(text, &typed) &&
-                          (!valid || code_equal(typed, stored)),
-                      "'%s'", text);
-        accepted += valid;
+        struct code stored;
+        bool is_valid_when_stored = code_parse(text, len, &stored);
+        struct code typed;
+        bool is_valid_when_typed = code_option_parse(text, &typed) == NULL;
+
+        ck_assert_msg(is_valid_when_typed == is_valid_when_stored, "'%s'", text);
+        if (is_valid_when_typed) {
+            ck_assert_msg(code_equal(typed, stored), "'%s'", text);
+            accepted++;
+        }
     }
 
     ck_assert_uint_gt(accepted, 0);

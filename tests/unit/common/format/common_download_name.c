@@ -13,7 +13,7 @@
 #include "common/format/objects/name.h"
 #include "tests/unit/rows.h"
 
-START_TEST(which_name_a_path_has)
+START_TEST(a_download_is_named_after_the_key_in_the_replicas_path)
 {
     static const struct {
         const char *name, *path;
@@ -34,8 +34,11 @@ START_TEST(which_name_a_path_has)
 
     FOR_EACH (row, rows) {
         char value[DOWNLOAD_NAME_HEADER];
-        ck_row(download_name_header(value, row->path, strlen(row->path)) == (row->encoded != NULL));
-        ck_row(!row->encoded || !strcmp(value + strlen(DOWNLOAD_NAME_PREFIX), row->encoded));
+        bool has_name = download_name_header(value, row->path, strlen(row->path));
+
+        ck_row(has_name == (row->encoded != NULL));
+        if (has_name)
+            ck_row(strcmp(value + strlen(DOWNLOAD_NAME_PREFIX), row->encoded) == 0);
     }
 }
 END_TEST
@@ -44,17 +47,21 @@ START_TEST(every_naming_gives_the_end_of_the_key)
 {
     unsigned seed = 1;
     for (int round = 0; round < 1000; round++) {
+        /* The key has random ASCII characters, and does not end with a slash. */
         struct key key = {.len = 2 + (size_t)rand_r(&seed) % (KEY_MAX - 2), .bytes = "/"};
         for (size_t i = 1; i < key.len; i++)
             key.bytes[i] = (char)(1 + rand_r(&seed) % 127);
         key.bytes[key.len - 1] = 'x';
+
+        /* Of an overlong last component, the download gets the end. */
         const char *expected = strrchr(key.bytes, '/') + 1;
         if (strlen(expected) > DOWNLOAD_NAME_MAX)
             expected = key.bytes + key.len - DOWNLOAD_NAME_MAX;
 
         SCOPED_BUF path = BUF_INIT;
-        enum naming naming = (enum naming)(round % (NAMING_VERSION + 1));
-        ck_assert(!name_path(&path, &key, naming == NAMING_MKV ? 0 : 7, naming, REPLICA_LABEL));
+        enum naming naming = (enum naming)(round % (NAMING_VERSION + 1)); /* Each in turn. */
+        uint64_t generation = naming == NAMING_MKV ? 0 : 7; /* minikeyvalue has no generations. */
+        ck_assert_int_eq(name_path(&path, &key, generation, naming, REPLICA_LABEL), ST_OK);
 
         char value[DOWNLOAD_NAME_HEADER];
         ck_assert(download_name_header(value, path.data, path.len));
@@ -66,9 +73,9 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {which_name_a_path_has, every_naming_gives_the_end_of_the_key,
-                                  NULL};
-    Suite *suite = suite_create("common/download_name");
+    const TTest *const tests[] = {a_download_is_named_after_the_key_in_the_replicas_path,
+                                  every_naming_gives_the_end_of_the_key, NULL};
+    Suite *suite = suite_create("common_download_name");
     (void)suite_case(suite, "download_name", tests);
     return suite_run(suite);
 }

@@ -3,40 +3,40 @@
 
 #include <string.h>
 
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 
-#define SPACE "etcdserver: mvcc: database space exceeded"
+#define NO_SPACE "etcdserver: mvcc: database space exceeded"
 
 START_TEST(the_errors_of_every_release_series_are_read)
 {
     static const struct {
-        const char *text;
+        const char *name, *text;
         int code;
         const char *message;
     } rows[] = {
-        /* etcd 3.4 */
-        {"{\"error\":\"" SPACE "\",\"code\":8}", ETCD_EXHAUSTED, SPACE},
-        /* etcd 3.4 */
-        {"{\"error\":\"" SPACE "\",\"message\":\"" SPACE "\",\"code\":8}", ETCD_EXHAUSTED, SPACE},
-        /* etcd 3.5 */
-        {"{\"code\":8,\"message\":\"" SPACE "\"}", ETCD_EXHAUSTED, SPACE},
-        /* etcd 3.6 */
-        {"{\"code\":8,\"message\":\"" SPACE "\",\"details\":[]}", ETCD_EXHAUSTED, SPACE},
-        /* The error of a stream */
-        {"{\"error\":{\"grpc_code\":5,\"http_code\":404,\"message\":\"gone\"}}", ETCD_NOT_FOUND,
+        {"etcd 3.4", "{\"error\":\"" NO_SPACE "\",\"code\":8}", ETCD_EXHAUSTED, NO_SPACE},
+        {"etcd 3.4 with a message",
+         "{\"error\":\"" NO_SPACE "\",\"message\":\"" NO_SPACE "\",\"code\":8}", ETCD_EXHAUSTED,
+         NO_SPACE},
+        {"etcd 3.5", "{\"code\":8,\"message\":\"" NO_SPACE "\"}", ETCD_EXHAUSTED, NO_SPACE},
+        {"etcd 3.6", "{\"code\":8,\"message\":\"" NO_SPACE "\",\"details\":[]}", ETCD_EXHAUSTED,
+         NO_SPACE},
+        {"a stream's error with grpc_code",
+         "{\"error\":{\"grpc_code\":5,\"http_code\":404,\"message\":\"gone\"}}", ETCD_NOT_FOUND,
          "gone"},
-        {"{\"error\":{\"code\":5,\"message\":\"gone\",\"details\":[]}}", ETCD_NOT_FOUND, "gone"},
-        /* Errors without a message. 14 is the gRPC code UNAVAILABLE. */
-        {"{\"code\":14}", 14, "no reason given"},
-        {"{\"error\":\"\"}", ETCD_UNKNOWN, "no reason given"},
+        {"a stream's error with code",
+         "{\"error\":{\"code\":5,\"message\":\"gone\",\"details\":[]}}", ETCD_NOT_FOUND, "gone"},
+        {"only the gRPC code UNAVAILABLE", "{\"code\":14}", 14, "no reason given"},
+        {"neither a code nor a message", "{\"error\":\"\"}", ETCD_UNKNOWN, "no reason given"},
     };
 
-    for (size_t i = 0; i < sizeof rows / sizeof rows[0]; i++) {
-        struct etcd_response answer;
-        ck_assert_int_eq(etcd_response_parse(&answer, rows[i].text, strlen(rows[i].text)), ST_OK);
-        ck_assert_int_eq(answer.code, rows[i].code);
-        ck_assert_str_eq(answer.message, rows[i].message);
-        etcd_response_free(&answer);
+    FOR_EACH (row, rows) {
+        struct etcd_response response;
+        ck_row(etcd_response_parse(&response, row->text, strlen(row->text)) == ST_OK);
+
+        ck_row(response.code == row->code);
+        ck_assert_str_eq(response.message, row->message);
+        etcd_response_free(&response);
     }
 }
 END_TEST
@@ -45,10 +45,10 @@ START_TEST(other_text_is_no_response_from_etcd)
 {
     static const char *const texts[] = {"", "[]", "{}", "404 page not found",
                                         "{\"message\":\"x\"}"};
-    for (size_t i = 0; i < sizeof texts / sizeof texts[0]; i++) {
-        struct etcd_response answer;
-        ck_assert_int_eq(etcd_response_parse(&answer, texts[i], strlen(texts[i])), ST_PEER);
-        etcd_response_free(&answer);
+    FOR_EACH (text, texts) {
+        struct etcd_response response;
+        ck_assert_int_eq(etcd_response_parse(&response, *text, strlen(*text)), ST_PEER);
+        etcd_response_free(&response);
     }
 }
 END_TEST
@@ -57,7 +57,7 @@ int main(void)
 {
     const TTest *const tests[] = {the_errors_of_every_release_series_are_read,
                                   other_text_is_no_response_from_etcd, NULL};
-    Suite *suite = suite_create("etcd_answer");
+    Suite *suite = suite_create("common_etcd_answer");
     (void)suite_case(suite, "etcd_answer", tests);
     return suite_run(suite);
 }

@@ -14,24 +14,34 @@
 START_TEST(only_known_marks_in_their_order_are_read)
 {
     static const struct {
-        const char *name;
+        const char *name, *text;
         unsigned marks;
-        const char *rest; /* The end of the text in `name` that is not read. */
-    } rows[] = {{"", 0, ""},
-                {" ", 0, " "},
-                {" versions fragments", FORMAT_VERSIONS | FORMAT_FRAGMENTS, ""},
-                {" client-keys", FORMAT_CLIENT_KEYS, ""},
-                {" versions fragments client-keys", FORMAT_MARKS_ALL, ""},
-                {" fragments later", FORMAT_FRAGMENTS, " later"},
-                {" client-keys versions", FORMAT_CLIENT_KEYS, " versions"}};
+        const char *unread;
+    } rows[] = {
+        {"nothing", "", .marks = 0, .unread = ""},
+        {"only a separator", " ", .marks = 0, .unread = " "},
+        {"the first two marks", " versions fragments", FORMAT_VERSIONS | FORMAT_FRAGMENTS,
+         .unread = ""},
+        {"the last mark", " client-keys", FORMAT_CLIENT_KEYS, .unread = ""},
+        {"all marks", " versions fragments client-keys", FORMAT_MARKS_ALL, .unread = ""},
+        {"an unknown mark", " fragments later", FORMAT_FRAGMENTS, .unread = " later"},
+        {"the wrong order", " client-keys versions", FORMAT_CLIENT_KEYS, .unread = " versions"},
+    };
 
     FOR_EACH (row, rows) {
-        char text[FORMAT_MARKS_TEXT];
-        const char *at = row->name;
-        ck_row(format_marks_read(&at, ' ') == row->marks && !strcmp(at, row->rest));
-        ck_row(*at || !strcmp(format_marks_text(row->marks, ' ', text), row->name));
+        const char *unread = row->text;
+        unsigned marks = format_marks_read(&unread, ' ');
+
+        ck_row(marks == row->marks);
+        ck_row(strcmp(unread, row->unread) == 0);
+
+        /* A text that was read completely is written in the same way. */
+        char written[FORMAT_MARKS_TEXT];
+        if (*unread == '\0')
+            ck_row(strcmp(format_marks_text(marks, ' ', written), row->text) == 0);
     }
 }
+END_TEST
 
 /* The label is the header Larder-Encrypted in an object's metadata. It says that the object is
  * encrypted with a client's key. */
@@ -40,24 +50,27 @@ START_TEST(only_a_label_marks_the_index)
     static const struct {
         const char *name, *key, *value;
         unsigned marks;
-    } rows[] = {
-        {"label", INDEX_META "/k", "I1 1 1 1 \nLarder-Encrypted: 1\n", FORMAT_CLIENT_KEYS},
-        {"user's text", INDEX_META "/k", "I1 1 1 1 \nx-amz-meta-a: Larder-Encrypted: 1\n", 0},
-        {"other entry", INDEX_ROSTER, "\nLarder-Encrypted: 1\n", 0},
-        {"removal", INDEX_META "/k", NULL, 0}};
+    } rows[] = {{"label", INDEX_META "/k", "I1 1 1 1 \nLarder-Encrypted: 1\n", FORMAT_CLIENT_KEYS},
+                {"user's text", INDEX_META "/k", "I1 1 1 1 \nx-amz-meta-a: Larder-Encrypted: 1\n",
+                 .marks = 0},
+                {"other entry", INDEX_ROSTER, "\nLarder-Encrypted: 1\n", .marks = 0},
+                {"removal", INDEX_META "/k", .value = NULL, .marks = 0}};
 
     FOR_EACH (row, rows) {
-        const struct entry_op op = {row->key, strlen(row->key), row->value,
-                                    row->value ? strlen(row->value) : 0};
+        const struct entry_op op = {.key = row->key,
+                                    .key_len = strlen(row->key),
+                                    .value = row->value,
+                                    .value_len = row->value ? strlen(row->value) : 0};
         ck_row(entry_op_marks(&op) == row->marks);
     }
 }
+END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("format_marks");
-    (void)suite_case(suite, "format_marks",
-                     (const TTest *const[]){only_known_marks_in_their_order_are_read,
-                                            only_a_label_marks_the_index, NULL});
+    const TTest *const tests[] = {only_known_marks_in_their_order_are_read,
+                                  only_a_label_marks_the_index, NULL};
+    Suite *suite = suite_create("common_format_marks");
+    (void)suite_case(suite, "format_marks", tests);
     return suite_run(suite);
 }

@@ -5,6 +5,7 @@
 #include <stdatomic.h>
 #include <stdio.h>
 #include <stdlib.h>
+#include <string.h>
 #include <unistd.h>
 
 #include "tests/unit/suite.h"
@@ -24,6 +25,12 @@ int fdatasync(int fd)
 }
 // NOLINTEND(readability-inconsistent-declaration-parameter-name)
 
+/* Returns the size of the objects in LevelDB's tables. Their keys are between "/" and "0". */
+static uint64_t bytes_in_tables(struct ldb *db)
+{
+    return ldb_size(db, "/", "0");
+}
+
 START_TEST(the_log_is_synced_if_the_next_cannot_be_created)
 {
     char path[] = "/tmp/larder-flush.XXXXXX", next_log[64];
@@ -31,28 +38,29 @@ START_TEST(the_log_is_synced_if_the_next_cannot_be_created)
     ck_assert_ptr_nonnull(mkdtemp(path));
     ck_assert_int_eq(ldb_open(&db, path, &(struct ldb_options){.create = true}, NULL), ST_OK);
     struct ldb_batch *batch = ldb_batch_new();
-    ldb_batch_put(batch, "/a", 2, "1", 1);
-    ck_assert_int_eq(ldb_write(db, batch, false, NULL), ST_OK);
+    ldb_batch_put(batch, "/a", strlen("/a"), "1", strlen("1"));
+    const bool sync_write = false;
+    ck_assert_int_eq(ldb_write(db, batch, sync_write, NULL), ST_OK);
     ldb_batch_free(batch);
 
     /* A dangling link at the name of the next log keeps LevelDB from creating that log. LevelDB
-     * then keeps its memtable, so ldb_flush() must sync the current log, and report if that
-     * fails. */
+     * then keeps its memtable, so ldb_flush() must sync the current log. */
     (void)snprintf(next_log, sizeof next_log, "%s/000004.log", path);
     ck_assert_int_eq(symlink("missing/directory", next_log), 0);
     syncs = 0;
     ck_assert_int_eq(ldb_flush(db), ST_OK);
-    ck_assert_uint_eq(ldb_size(db, "/", "0"), 0); /* There is no table. */
+    ck_assert_uint_eq(bytes_in_tables(db), 0);
     ck_assert_uint_eq(syncs, 1);
+
+    /* A failure of that sync is reported. */
     syncs_fail = true;
     ck_assert_int_eq(ldb_flush(db), ST_IO);
 
-    /* Without the link, the flush writes a table. The range from "/" to "0" has all objects'
-     * keys. */
+    /* Without the link, the flush writes a table. */
     syncs_fail = false;
     ck_assert_int_eq(unlink(next_log), 0);
     ck_assert_int_eq(ldb_flush(db), ST_OK);
-    ck_assert_uint_gt(ldb_size(db, "/", "0"), 0);
+    ck_assert_uint_gt(bytes_in_tables(db), 0);
     ldb_close(db);
     ck_assert_int_eq(ldb_destroy(path), ST_OK);
 }

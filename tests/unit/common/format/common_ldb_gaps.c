@@ -18,15 +18,15 @@
 #include "common/format/leveldb/ldb.h"
 #include "tests/unit/suite.h"
 
-enum { KEYS = 24, READERS = 3, WRITERS = 2, OPS = 3 };
+enum { KEYS = 24, READERS = 3, WRITERS = 2, OPS_PER_WRITE = 3 };
 
-static unsigned below(unsigned *seed, unsigned limit)
+static unsigned random_below(unsigned *seed, unsigned limit)
 {
     return (unsigned)rand_r(seed) % limit;
 }
 
 /* The keys are "a", "a\0", "b", "b\0" and so on, so some of them have no other key between them. */
-static struct buf *key_of(struct buf *key, unsigned number)
+static struct buf *set_key(struct buf *key, unsigned number)
 {
     buf_clear(key);
     buf_addc(key, (char)('a' + number / 2));
@@ -45,76 +45,111 @@ static unsigned number_of(const char *key, size_t len)
 
 struct model_write {
     enum { IDLE, ANNOUNCED, VISIBLE } state;
-    bool has_gaps;
-    unsigned keys[OPS];
-    bool puts[OPS];
+    bool has_gaps; /* The result of ldb_gaps_begin_write(). If it is false, nothing is reported. */
+    unsigned keys[OPS_PER_WRITE];
+    bool is_put[OPS_PER_WRITE]; /* The other operations are deletions. */
 };
 
 struct model_reader {
     enum { CLOSED, OPENING, OPEN } state;
     uint64_t horizon;
-    bool live[KEYS];
+    bool live[KEYS]; /* The keys that exist in the reader's snapshot. */
 };
 
 struct model {
-    unsigned seed, skips;
+    unsigned seed;
+    unsigned skips; /* How often a reader has jumped over a gap. */
     struct ldb_gaps *gaps;
-    bool live[KEYS];
-    struct buf key, other;
+    bool live[KEYS];       /* The keys that exist in the database. */
+    struct buf key, other; /* Scratch space. */
 };
 
-/* Takes the next of a write's three steps: it announces random puts and deletions, makes them
- * visible, and ends. */
-static void step_write(struct model *model, struct model_write *write)
+/* Chooses random operations, a quarter of which are puts, and announces the puts. */
+static void announce_write(struct model *model, struct model_write *write)
 {
-    if (write->state == IDLE)
-        write->has_gaps = ldb_gaps_begin_write(model->gaps);
-    for (int i = 0; i < OPS; i++) {
-        if (write->state == IDLE) {
-            write->keys[i] = below(&model->seed, KEYS);
-            write->puts[i] = below(&model->seed, 4) == 0;
-        }
-        const struct buf *key = key_of(&model->key, write->keys[i]);
-        if (write->state == ANNOUNCED)
-            model->live[write->keys[i]] = write->puts[i];
-        else if (write->has_gaps && write->puts[i])
+    write->has_gaps = ldb_gaps_begin_write(model->gaps);
+    for (int i = 0; i < OPS_PER_WRITE; i++) {
+        write->keys[i] = random_below(&model->seed, KEYS);
+        write->is_put[i] = random_below(&model->seed, 4) == 0;
+        const struct buf *key = set_key(&model->key, write->keys[i]);
+        if (write->has_gaps && write->is_put[i])
             ldb_gaps_put(model->gaps, key->data, key->len);
-        else if (write->has_gaps && write->state == VISIBLE)
+    }
+}
+
+/* Reports the puts again, and the deletions for the first time. */
+static void end_write(struct model *model, const struct model_write *write)
+{
+    for (int i = 0; write->has_gaps && i < OPS_PER_WRITE; i++) {
+        const struct buf *key = set_key(&model->key, write->keys[i]);
+        if (write->is_put[i])
+            ldb_gaps_put(model->gaps, key->data, key->len);
+        else
             ldb_gaps_deleted(model->gaps, key->data, key->len);
     }
-    if (write->state == VISIBLE)
-        ldb_gaps_end_write(model->gaps);
-    write->state = (write->state + 1) % 3;
+    ldb_gaps_end_write(model->gaps);
+}
+
+/* Takes the next of a write's three steps: it is announced, becomes visible, and ends. */
+static void step_write(struct model *model, struct model_write *write)
+{
+    switch (write->state) {
+    case IDLE:
+        announce_write(model, write);
+        write->state = ANNOUNCED;
+        break;
+    case ANNOUNCED:
+        for (int i = 0; i < OPS_PER_WRITE; i++)
+            model->live[write->keys[i]] = write->is_put[i];
+        write->state = VISIBLE;
+        break;
+    case VISIBLE:
+        end_write(model, write);
+        write->state = IDLE;
+        break;
+    }
 }
 
 /* Seeks to a random key, and checks that no skip passes the next entry in the reader's snapshot.
  * Then reports the empty range before that entry. */
 static void seek(struct model *model, const struct model_reader *reader)
 {
-    unsigned first = below(&model->seed, KEYS), found = first;
+    unsigned first = random_below(&model->seed, KEYS);
+    unsigned found = first;
     while (found < KEYS && !reader->live[found])
         found++;
-    if (ldb_gaps_skip(model->gaps, reader->horizon, key_of(&model->key, first), &model->other)) {
+
+    /* A skip advances `position` to the end of the gap. */
+    struct buf *position = set_key(&model->key, first);
+    if (ldb_gaps_skip(model->gaps, reader->horizon, position, &model->other)) {
         model->skips++;
-        ck_assert_uint_le(number_of(model->key.data, model->key.len), found);
+        ck_assert_uint_le(number_of(position->data, position->len), found);
     }
-    const struct buf *to = key_of(&model->other, found);
-    ldb_gaps_report(model->gaps, reader->horizon, &model->key, to->data, to->len,
-                    1 + below(&model->seed, 8));
+
+    const struct buf *end = set_key(&model->other, found);
+    uint64_t weight = 1 + random_below(&model->seed, 8);
+    ldb_gaps_report(model->gaps, reader->horizon, position, end->data, end->len, weight);
 }
 
 /* A reader gets its horizon, then takes its snapshot, and then seeks until it closes. */
 static void step_reader(struct model *model, struct model_reader *reader)
 {
-    if (reader->state == OPEN && below(&model->seed, 4)) {
-        seek(model, reader);
-        return;
-    }
-    if (reader->state == CLOSED)
+    switch (reader->state) {
+    case CLOSED:
         reader->horizon = ldb_gaps_horizon(model->gaps);
-    if (reader->state == OPENING)
+        reader->state = OPENING;
+        break;
+    case OPENING:
         memcpy(reader->live, model->live, sizeof reader->live);
-    reader->state = (reader->state + 1) % 3;
+        reader->state = OPEN;
+        break;
+    case OPEN:
+        if (random_below(&model->seed, 4) == 0)
+            reader->state = CLOSED;
+        else
+            seek(model, reader);
+        break;
+    }
 }
 
 START_TEST(no_order_of_steps_hides_an_entry)
@@ -125,12 +160,13 @@ START_TEST(no_order_of_steps_hides_an_entry)
         struct model_reader readers[READERS] = {0};
         model.seed = round;
         model.gaps = ldb_gaps_new();
+        unsigned active_writers = 1 + round % WRITERS;
 
         for (int step = 0; step < 1000; step++) {
-            if (below(&model.seed, 5) == 0)
-                step_write(&model, &writes[below(&model.seed, 1 + round % WRITERS)]);
+            if (random_below(&model.seed, 5) == 0)
+                step_write(&model, &writes[random_below(&model.seed, active_writers)]);
             else
-                step_reader(&model, &readers[below(&model.seed, READERS)]);
+                step_reader(&model, &readers[random_below(&model.seed, READERS)]);
         }
         ldb_gaps_free(model.gaps);
     }
@@ -144,7 +180,7 @@ END_TEST
 
 /* --- Limits --- */
 
-static struct buf *numbered(struct buf *key, unsigned number)
+static struct buf *set_numbered_key(struct buf *key, unsigned number)
 {
     buf_clear(key);
     buf_addf(key, "%06u", number);
@@ -152,11 +188,11 @@ static struct buf *numbered(struct buf *key, unsigned number)
 }
 
 /* Reports a range twice, which makes it a gap. `weight` is its cost in slow steps. */
-static void learn(struct ldb_gaps *gaps, unsigned first, unsigned end, uint64_t weight)
+static void learn_gap(struct ldb_gaps *gaps, unsigned first, unsigned end, uint64_t weight)
 {
     struct buf from = BUF_INIT, to = BUF_INIT;
-    numbered(&from, first);
-    numbered(&to, end);
+    set_numbered_key(&from, first);
+    set_numbered_key(&to, end);
     for (int i = 0; i < 2; i++)
         ldb_gaps_report(gaps, ldb_gaps_horizon(gaps), &from, to.data, to.len, weight);
     buf_free(&from);
@@ -166,7 +202,8 @@ static void learn(struct ldb_gaps *gaps, unsigned first, unsigned end, uint64_t 
 static bool is_skipped(struct ldb_gaps *gaps, unsigned number)
 {
     struct buf key = BUF_INIT, next = BUF_INIT;
-    bool skipped = ldb_gaps_skip(gaps, ldb_gaps_horizon(gaps), numbered(&key, number), &next);
+    bool skipped =
+        ldb_gaps_skip(gaps, ldb_gaps_horizon(gaps), set_numbered_key(&key, number), &next);
     buf_free(&key);
     buf_free(&next);
     return skipped;
@@ -175,32 +212,42 @@ static bool is_skipped(struct ldb_gaps *gaps, unsigned number)
 START_TEST(the_oldest_gaps_are_forgotten)
 {
     struct ldb_gaps *gaps = ldb_gaps_new();
+    const uint64_t weight = 1;
+
+    /* Each even number becomes a gap of its own. */
     for (unsigned i = 0; i < 10000; i += 2)
-        learn(gaps, i, i + 1, 1);
-    ck_assert(!is_skipped(gaps, 0) && is_skipped(gaps, 5000) && is_skipped(gaps, 9998));
+        learn_gap(gaps, i, i + 1, weight);
+
+    ck_assert(!is_skipped(gaps, 0));
+    ck_assert(is_skipped(gaps, 5000));
+    ck_assert(is_skipped(gaps, 9998));
     ldb_gaps_free(gaps);
 }
 END_TEST
 
 START_TEST(a_gap_that_is_filled_again_leaves_few_pieces)
 {
-    struct buf key = BUF_INIT;
+    enum { GAP_END = 9000, FILLED_END = 2000, WEIGHT = 100 };
     struct ldb_gaps *gaps = ldb_gaps_new();
-    unsigned pieces = 0;
+    learn_gap(gaps, 0, GAP_END, WEIGHT);
 
-    learn(gaps, 0, 9000, 100);
-    for (unsigned i = 1; i < 2000; i += 2) {
-        numbered(&key, i);
+    /* Every odd number gets an entry, which could cut the gap into 1,000 pieces. */
+    SCOPED_BUF key = BUF_INIT;
+    for (unsigned i = 1; i < FILLED_END; i += 2) {
+        set_numbered_key(&key, i);
         ldb_gaps_put(gaps, key.data, key.len);
     }
 
-    for (unsigned i = 0; i < 2000; i++)
-        pieces += is_skipped(gaps, i);
+    unsigned pieces = 0;
+    for (unsigned i = 0; i < FILLED_END; i++)
+        if (is_skipped(gaps, i))
+            pieces++;
     ck_assert_uint_le(pieces, 10);
-    ck_assert(is_skipped(gaps, 0) && is_skipped(gaps, 2000));
 
+    /* The first piece and the unfilled rest are still gaps. */
+    ck_assert(is_skipped(gaps, 0));
+    ck_assert(is_skipped(gaps, FILLED_END));
     ldb_gaps_free(gaps);
-    buf_free(&key);
 }
 END_TEST
 
@@ -214,13 +261,15 @@ static void *move_entry(void *arg UNUSED)
 {
     struct buf key = BUF_INIT;
     struct ldb_batch *batch = ldb_batch_new();
-    key_of(&key, 0);
-    for (unsigned seed = 1; !scans_ended; ldb_batch_clear(batch)) {
+    set_key(&key, 0);
+    unsigned seed = 1;
+    while (!scans_ended) {
+        ldb_batch_clear(batch);
         ldb_batch_delete(batch, key.data, key.len);
-        key_of(&key, below(&seed, KEYS));
+        set_key(&key, random_below(&seed, KEYS));
         ldb_batch_put(batch, key.data, key.len, "", 0);
         ck_assert_int_eq(ldb_write(db, batch, false, NULL), ST_OK);
-        (void)nanosleep(&(struct timespec){.tv_nsec = below(&seed, 4000000)}, NULL);
+        (void)nanosleep(&(struct timespec){.tv_nsec = random_below(&seed, 4000000)}, NULL);
     }
     ldb_batch_free(batch);
     buf_free(&key);
@@ -235,8 +284,8 @@ START_TEST(an_iterator_sees_one_state)
     ck_assert_int_eq(ldb_open(&db, path, &(struct ldb_options){.create = true}, NULL), ST_OK);
 
     struct ldb_batch *batch = ldb_batch_new();
-    ldb_batch_put(batch, "0", 1, "", 0);
-    ldb_batch_put(batch, "a", 1, "", 0);
+    ldb_batch_put(batch, "0", 1, "", 0); /* The fixed entry, at which every scan starts. */
+    ldb_batch_put(batch, "a", 1, "", 0); /* The entry that moves. */
     ck_assert_int_eq(ldb_write(db, batch, false, NULL), ST_OK);
     ldb_batch_free(batch);
 
@@ -245,8 +294,10 @@ START_TEST(an_iterator_sees_one_state)
     for (int scan = 0; scan < 500; scan++) {
         struct ldb_iter *iter = ldb_iter_new(db);
         unsigned found = 0;
-        for (ldb_iter_seek(iter, "0", 1); ldb_iter_valid(iter); ldb_iter_next(iter), found++)
+        for (ldb_iter_seek(iter, "0", 1); ldb_iter_valid(iter); ldb_iter_next(iter)) {
+            found++;
             (void)nanosleep(&(struct timespec){.tv_nsec = 500000}, NULL); /* The step is slow. */
+        }
         ck_assert_uint_eq(found, 2);
         ldb_iter_free(iter);
     }

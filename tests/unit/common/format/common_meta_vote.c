@@ -3,103 +3,125 @@
  *
  * A replica supports every replica of the same size that has all its headers, and the replica with
  * the most support wins. A replica without intact extended attributes wins only if there is no
- * other. The earliest time counts. Each struct meta here is {size, time, headers}.
+ * other. The earliest time counts.
  */
 #include "common/format/objects/meta_vote.h"
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 
-/* LABEL marks an encrypted object, and LOST one that only seems to be encrypted. */
-#define TYPE  "Content-Type: text/odd\n"
-#define LOCK  "Larder-Retention: COMPLIANCE 5000\n"
-#define OTHER "Larder-Retention: COMPLIANCE 1000\n"
-#define LOST  "Larder-Encrypted: lost\n"
-#define LABEL "Larder-Encrypted: 1 a b c\n"
+#define TYPE       "Content-Type: text/odd\n"
+#define LOCK       "Larder-Retention: COMPLIANCE 5000\n"
+#define OTHER_LOCK "Larder-Retention: COMPLIANCE 1000\n"
+/* LABEL marks an encrypted object, and LOST_LABEL one that only seems to be encrypted. */
+#define LABEL      "Larder-Encrypted: 1 a b c\n"
+#define LOST_LABEL "Larder-Encrypted: lost\n"
 
-enum { REPLICAS = 3 };
+enum { REPLICAS = 3, SIZE = 5 };
+
+/* What one replica says. A row with fewer than REPLICAS leaves the other `headers` NULL. */
+struct replica {
+    uint64_t size, time_ms;
+    const char *headers;
+    bool lacks_attributes;
+};
 
 static const struct example {
-    struct {
-        struct meta meta;
-        bool has_attributes;
-    } replicas[REPLICAS];
+    const char *name;
+    struct replica replicas[REPLICAS];
     uint64_t generation; /* Unless this is 0, it is also the time of the version. */
     enum meta_verdict verdict;
     struct meta result; /* `headers` is NULL if the verdict leaves them open. */
 } examples[] = {
-    /* One replica with attributes outweighs two copies without them, and their time is ignored. */
-    {{{{5, 7, ""}, false}, {{5, 7, ""}, false}, {{5, 9, LOCK}, true}},
-     8,
-     META_CERTAIN,
-     {5, 9, LOCK}},
-    /* In generation 0, a file without attributes may be minikeyvalue's, so its time counts. */
-    {{{{5, 7, ""}, false}, {{5, 9, TYPE}, true}}, 0, META_CERTAIN, {5, 7, TYPE}},
-    /* Replicas that lack a header support the replica that has it. */
-    {{{{5, 9, TYPE}, true}, {{5, 8, TYPE}, true}, {{5, 9, TYPE LOCK}, true}},
-     8,
-     META_CERTAIN,
-     {5, 8, TYPE LOCK}},
-    /* The majority decides between two locks. */
-    {{{{5, 9, OTHER}, true}, {{5, 9, LOCK}, true}, {{5, 9, LOCK}, true}},
-     8,
-     META_CERTAIN,
-     {5, 9, LOCK}},
-    /* Two locks have the same support. */
-    {{{{5, 9, OTHER}, true}, {{5, 9, LOCK}, true}, {{5, 9, ""}, true}},
-     8,
-     META_DISPUTED,
-     {5, 9, NULL}},
-    /* A lock that cannot be parsed loses. */
-    {{{{5, 9, "Larder-Retention: rot\n"}, true}, {{5, 9, LOCK}, true}},
-     8,
-     META_CERTAIN,
-     {5, 9, LOCK}},
-    /* The larger size wins a tie, and the time 0 means unknown. */
-    {{{{3, 9, ""}, false}, {{5, 0, ""}, false}}, 0, META_NO_ATTRIBUTES, {5, 9, ""}},
-    /* The tags "&" mean that the tags were lost, so the other replica wins. */
-    {{{{5, 9, "Larder-Tags: &\n"}, true}, {{5, 9, TYPE}, true}}, 8, META_CERTAIN, {5, 9, TYPE}},
-    /* If only a later copy is left, the generation gives the time. */
-    {{{{5, 99, ""}, false}}, 8, META_NO_ATTRIBUTES, {5, 8, ""}},
-    /* LOST wins among replicas without attributes, but loses to any intact replica. */
-    {{{{5, 9, ""}, false}, {{5, 9, ""}, false}, {{5, 9, LOST}, false}},
-     0,
-     META_NO_ATTRIBUTES,
-     {5, 9, LOST}},
-    {{{{5, 9, LOST}, false}, {{5, 9, ""}, true}}, 0, META_CERTAIN, {5, 9, ""}},
-    {{{{5, 9, LOST}, true}, {{5, 9, LOST}, true}, {{5, 9, LABEL}, true}},
-     0,
-     META_CERTAIN,
-     {5, 9, LABEL}},
+    {"a replica with attributes outweighs two without, whose time is ignored",
+     .replicas = {{SIZE, .time_ms = 7, .headers = "", .lacks_attributes = true},
+                  {SIZE, .time_ms = 7, .headers = "", .lacks_attributes = true},
+                  {SIZE, .time_ms = 9, .headers = LOCK}},
+     .generation = 8, .verdict = META_CERTAIN, .result = {SIZE, .time_ms = 9, .headers = LOCK}},
+    {"in generation 0, a file without attributes may be minikeyvalue's, so its time counts",
+     .replicas = {{SIZE, .time_ms = 7, .headers = "", .lacks_attributes = true},
+                  {SIZE, .time_ms = 9, .headers = TYPE}},
+     .generation = 0, .verdict = META_CERTAIN, .result = {SIZE, .time_ms = 7, .headers = TYPE}},
+    {"replicas that lack a header support the replica that has it",
+     .replicas = {{SIZE, .time_ms = 9, .headers = TYPE},
+                  {SIZE, .time_ms = 8, .headers = TYPE},
+                  {SIZE, .time_ms = 9, .headers = TYPE LOCK}},
+     .generation = 8, .verdict = META_CERTAIN,
+     .result = {SIZE, .time_ms = 8, .headers = TYPE LOCK}},
+    {"the majority decides between two locks",
+     .replicas = {{SIZE, .time_ms = 9, .headers = OTHER_LOCK},
+                  {SIZE, .time_ms = 9, .headers = LOCK},
+                  {SIZE, .time_ms = 9, .headers = LOCK}},
+     .generation = 8, .verdict = META_CERTAIN, .result = {SIZE, .time_ms = 9, .headers = LOCK}},
+    {"two locks with the same support are disputed",
+     .replicas = {{SIZE, .time_ms = 9, .headers = OTHER_LOCK},
+                  {SIZE, .time_ms = 9, .headers = LOCK},
+                  {SIZE, .time_ms = 9, .headers = ""}},
+     .generation = 8, .verdict = META_DISPUTED, .result = {SIZE, .time_ms = 9, .headers = NULL}},
+    {"a lock that cannot be parsed loses",
+     .replicas = {{SIZE, .time_ms = 9, .headers = "Larder-Retention: rot\n"},
+                  {SIZE, .time_ms = 9, .headers = LOCK}},
+     .generation = 8, .verdict = META_CERTAIN, .result = {SIZE, .time_ms = 9, .headers = LOCK}},
+    {"the larger size wins a tie, and the time 0 means unknown",
+     .replicas = {{SIZE - 2, .time_ms = 9, .headers = "", .lacks_attributes = true},
+                  {SIZE, .time_ms = 0, .headers = "", .lacks_attributes = true}},
+     .generation = 0, .verdict = META_NO_ATTRIBUTES, .result = {SIZE, .time_ms = 9, .headers = ""}},
+    {"the tags '&' mean that the tags were lost, so the other replica wins",
+     .replicas = {{SIZE, .time_ms = 9, .headers = "Larder-Tags: &\n"},
+                  {SIZE, .time_ms = 9, .headers = TYPE}},
+     .generation = 8, .verdict = META_CERTAIN, .result = {SIZE, .time_ms = 9, .headers = TYPE}},
+    {"if only a later copy is left, the generation gives the time",
+     .replicas = {{SIZE, .time_ms = 99, .headers = "", .lacks_attributes = true}}, .generation = 8,
+     .verdict = META_NO_ATTRIBUTES, .result = {SIZE, .time_ms = 8, .headers = ""}},
+    {"a lost label wins among replicas without attributes",
+     .replicas = {{SIZE, .time_ms = 9, .headers = "", .lacks_attributes = true},
+                  {SIZE, .time_ms = 9, .headers = "", .lacks_attributes = true},
+                  {SIZE, .time_ms = 9, .headers = LOST_LABEL, .lacks_attributes = true}},
+     .generation = 0, .verdict = META_NO_ATTRIBUTES,
+     .result = {SIZE, .time_ms = 9, .headers = LOST_LABEL}},
+    {"a lost label loses to an intact replica without a label",
+     .replicas = {{SIZE, .time_ms = 9, .headers = LOST_LABEL, .lacks_attributes = true},
+                  {SIZE, .time_ms = 9, .headers = ""}},
+     .generation = 0, .verdict = META_CERTAIN, .result = {SIZE, .time_ms = 9, .headers = ""}},
+    {"two lost labels lose to one intact label",
+     .replicas = {{SIZE, .time_ms = 9, .headers = LOST_LABEL},
+                  {SIZE, .time_ms = 9, .headers = LOST_LABEL},
+                  {SIZE, .time_ms = 9, .headers = LABEL}},
+     .generation = 0, .verdict = META_CERTAIN, .result = {SIZE, .time_ms = 9, .headers = LABEL}},
 };
 
-/* Adds the replicas starting at `first`, and going up or down. */
-static void check_order(const struct example *example, size_t first, size_t step)
+/* Adds the votes of the row's replicas in this order, and checks the result. */
+static void check_order(const struct example *row, const size_t order[REPLICAS])
 {
-    const struct record rec = {.generation = example->generation,
-                               .naming = example->generation ? NAMING_VERSION : NAMING_LARDER};
     struct meta_votes votes = {0};
-    struct buf text = BUF_INIT;
+    for (size_t i = 0; i < REPLICAS; i++) {
+        const struct replica *replica = &row->replicas[order[i]];
+        const struct meta vote = {
+            .stored_size = replica->size, .time_ms = replica->time_ms, .headers = replica->headers};
+        if (replica->headers)
+            meta_votes_add(&votes, &vote, !replica->lacks_attributes);
+    }
+    const struct record record = {.generation = row->generation,
+                                  .naming = row->generation ? NAMING_VERSION : NAMING_LARDER};
+
+    SCOPED_BUF text = BUF_INIT;
     struct meta meta;
     enum meta_verdict verdict;
-    for (size_t n = 0, i = first; n < REPLICAS; n++, i = (i + step) % REPLICAS)
-        if (example->replicas[i].meta.headers)
-            meta_votes_add(&votes, &example->replicas[i].meta, example->replicas[i].has_attributes);
-    ck_assert_int_eq(meta_votes_count(&votes, &rec, &text, &meta, &verdict), ST_OK);
-    ck_assert_int_eq(verdict, example->verdict);
-    ck_assert_uint_eq(meta.stored_size, example->result.stored_size);
-    ck_assert_uint_eq(meta.time_ms, example->result.time_ms);
-    if (example->result.headers)
-        ck_assert_str_eq(meta.headers, example->result.headers);
+    ck_row(meta_votes_count(&votes, &record, &text, &meta, &verdict) == ST_OK);
+
+    ck_row(verdict == row->verdict);
+    ck_row(meta.stored_size == row->result.stored_size);
+    ck_row(meta.time_ms == row->result.time_ms);
+    if (row->result.headers)
+        ck_row(strcmp(meta.headers, row->result.headers) == 0);
     meta_votes_free(&votes);
-    buf_free(&text);
 }
 
 START_TEST(the_result_is_the_same_in_every_order)
 {
-    for (size_t i = 0; i < sizeof examples / sizeof examples[0]; i++)
-        for (size_t first = 0; first < REPLICAS; first++) {
-            check_order(&examples[i], first, 1);
-            check_order(&examples[i], first, REPLICAS - 1);
-        }
+    static const size_t orders[][REPLICAS] = {{0, 1, 2}, {0, 2, 1}, {1, 0, 2},
+                                              {1, 2, 0}, {2, 0, 1}, {2, 1, 0}};
+    FOR_EACH (example, examples)
+        FOR_EACH (order, orders)
+            check_order(example, *order);
 }
 END_TEST
 
@@ -118,7 +140,7 @@ int main(void)
 {
     const TTest *const tests[] = {the_result_is_the_same_in_every_order,
                                   a_hold_keeps_the_other_headers, NULL};
-    Suite *suite = suite_create("meta_vote");
+    Suite *suite = suite_create("common_meta_vote");
     suite_case(suite, "meta_vote", tests);
     return suite_run(suite);
 }

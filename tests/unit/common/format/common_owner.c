@@ -12,7 +12,7 @@
 #include <string.h>
 
 #include "common/base/buf.h"
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 
 #define STORE "0123456789abcdef0123456789abcdef"
 #define EPOCH "fedcba9876543210fedcba9876543210"
@@ -32,6 +32,7 @@ static struct owner random_owner(void)
     struct owner owner = {0};
     random_word(owner.store, "0123456789abcdef", IDENTITY_SIZE);
     random_word(owner.epoch.id, "0123456789abcdef", IDENTITY_SIZE);
+    /* The number has any magnitude. */
     owner.epoch.number = (uint64_t)rand_r(&seed) << 33 ^ (uint64_t)rand_r(&seed);
     owner.epoch.number >>= rand_r(&seed) % 64;
     random_word(owner.location, names, 1 + (size_t)rand_r(&seed) % (sizeof owner.location - 1));
@@ -48,10 +49,10 @@ static void check_same(const struct owner *a, const struct owner *b)
     ck_assert_str_eq(a->master, b->master);
 }
 
-START_TEST(what_was_written_is_read)
+START_TEST(an_owner_line_is_read_as_it_was_written)
 {
     struct buf text = BUF_INIT;
-    struct owner again;
+    struct owner parsed;
     struct epoch epoch;
     seed = 1;
 
@@ -59,10 +60,11 @@ START_TEST(what_was_written_is_read)
         struct owner owner = random_owner();
         buf_clear(&text);
         owner_write(&owner, &text);
-        if (i % 2)
+        bool has_final_newline = i % 2;
+        if (has_final_newline)
             buf_addc(&text, '\n');
-        ck_assert_msg(owner_parse(&again, buf_text(&text)), "seed 1, %d: %s", i, buf_text(&text));
-        check_same(&again, &owner);
+        ck_assert_msg(owner_parse(&parsed, buf_text(&text)), "seed 1, %d: %s", i, buf_text(&text));
+        check_same(&parsed, &owner);
 
         /* An epoch alone survives a round trip too. */
         buf_clear(&text);
@@ -80,7 +82,7 @@ END_TEST
 START_TEST(a_corrupt_line_is_refused_or_well_formed)
 {
     struct buf text = BUF_INIT;
-    struct buf back = BUF_INIT;
+    struct buf rewritten = BUF_INIT;
     static const struct owner nobody;
     seed = 2;
 
@@ -90,7 +92,8 @@ START_TEST(a_corrupt_line_is_refused_or_well_formed)
         buf_clear(&text);
         owner_write(&owner, &text);
         text.data[(size_t)rand_r(&seed) % text.len] = (char)(rand_r(&seed) % 256);
-        if (i % 2)
+        bool is_truncated = i % 2;
+        if (is_truncated)
             text.data[(size_t)rand_r(&seed) % text.len] = '\0';
 
         if (!owner_parse(&read, text.data)) {
@@ -100,15 +103,16 @@ START_TEST(a_corrupt_line_is_refused_or_well_formed)
 
         ck_assert_uint_eq(strlen(read.store), IDENTITY_SIZE);
         ck_assert_uint_eq(strlen(read.epoch.id), IDENTITY_SIZE);
-        ck_assert(read.location[0] && read.master[0]);
-        buf_clear(&back);
-        owner_write(&read, &back);
-        ck_assert(owner_parse(&owner, buf_text(&back)));
+        ck_assert_str_ne(read.location, "");
+        ck_assert_str_ne(read.master, "");
+        buf_clear(&rewritten);
+        owner_write(&read, &rewritten);
+        ck_assert(owner_parse(&owner, buf_text(&rewritten)));
         check_same(&owner, &read);
     }
 
     buf_free(&text);
-    buf_free(&back);
+    buf_free(&rewritten);
 }
 END_TEST
 
@@ -125,61 +129,72 @@ START_TEST(malformed_lines_are_refused)
         " " STORE " " EPOCH " 7 v1:1 m:1",                       /* a leading space */
         STORE "0 " EPOCH " 7 v1:1 m:1",                          /* an overlong ID */
         "0123456789ABCDEF0123456789ABCDEF " EPOCH " 7 v1:1 m:1", /* upper case */
-        STORE " " EPOCH " -7 v1:1 m:1",
-        STORE " " EPOCH " +7 v1:1 m:1",
-        STORE " " EPOCH " 7x v1:1 m:1",
-        STORE " " EPOCH " 18446744073709551616 v1:1 m:1", /* 2^64 */
+        STORE " " EPOCH " -7 v1:1 m:1",                          /* a negative number */
+        STORE " " EPOCH " +7 v1:1 m:1",                          /* a plus sign */
+        STORE " " EPOCH " 7x v1:1 m:1",                          /* a letter in the number */
+        STORE " " EPOCH " 18446744073709551616 v1:1 m:1",        /* 2^64 */
     };
 
     struct owner owner;
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++) {
-        ck_assert_msg(!owner_parse(&owner, texts[i]), "\"%s\"", texts[i]);
+    FOR_EACH (text, texts) {
+        ck_assert_msg(!owner_parse(&owner, *text), "\"%s\"", *text);
         ck_assert_str_eq(owner.store, "");
         ck_assert_str_eq(owner.epoch.id, "");
     }
+}
+END_TEST
 
-    /* The largest number is accepted, and "-" means that the owner has released the disk. */
+START_TEST(a_line_may_have_the_largest_number_and_a_dash_for_a_released_disk)
+{
+    struct owner owner;
     ck_assert(owner_parse(&owner, STORE " " EPOCH " 18446744073709551615 v1:1/sv00 -\n"));
     ck_assert_uint_eq(owner.epoch.number, UINT64_MAX);
     ck_assert(owner_has_released(&owner));
 }
 END_TEST
 
-/* A shard list is "STORE VERSION LAST NAME=MASTERS...". A shard's name is a number, and LAST is the
- * highest name that has been given out. */
-START_TEST(lists_are_read_as_written)
+enum { LAST_SHARD = 8 };
+
+/* Appends a list of some of the shards 1 to LAST_SHARD, and notes which shards it has. A shard list
+ * is "STORE VERSION LAST NAME=MASTERS...". A shard's name is a number, and LAST is the highest name
+ * that has been given out. */
+static void add_random_list(struct buf *text, bool is_listed[1 + LAST_SHARD])
 {
-    struct buf text = BUF_INIT, back = BUF_INIT;
-    struct owner_list list;
+    unsigned always_listed = 1 + (unsigned)rand_r(&seed) % LAST_SHARD;
+    buf_addf(text, STORE " %d %d", rand_r(&seed), LAST_SHARD);
+    for (unsigned name = 1; name <= LAST_SHARD; name++) {
+        char masters[20];
+        random_word(masters, "ab01.:,[]", (size_t)rand_r(&seed) % sizeof masters);
+        is_listed[name] = name == always_listed || rand_r(&seed) % 2;
+        if (is_listed[name])
+            buf_addf(text, " %u=%s", name, masters);
+    }
+}
+
+START_TEST(a_shard_list_is_read_as_it_was_written)
+{
     seed = 3;
-
     for (int i = 0; i < 2000; i++) {
-        unsigned listed = 1 + (unsigned)rand_r(&seed) % 255; /* Each name has one bit. */
-        buf_clear(&text);
-        buf_addf(&text, STORE " %d 8", rand_r(&seed));
-        for (unsigned name = 1; name <= 8; name++) {
-            char masters[20];
-            random_word(masters, "ab01.:,[]", (size_t)rand_r(&seed) % sizeof masters);
-            if (listed >> (name - 1) & 1)
-                buf_addf(&text, " %u=%s", name, masters);
-        }
+        SCOPED_BUF text = BUF_INIT;
+        bool is_listed[1 + LAST_SHARD];
+        add_random_list(&text, is_listed);
 
+        struct owner_list list;
         ck_assert_msg(owner_parse_list(&list, buf_text(&text)), "seed 3, %d: %s", i, text.data);
-        buf_clear(&back);
-        owner_write_list(&list, &back);
-        ck_assert_str_eq(buf_text(&back), buf_text(&text));
+        SCOPED_BUF rewritten = BUF_INIT;
+        owner_write_list(&list, &rewritten);
+        ck_assert_str_eq(buf_text(&rewritten), buf_text(&text));
 
         /* A shard has left if its name was given out, but is not listed. */
-        for (unsigned name = 1; name <= 9; name++)
-            ck_assert(owner_has_left(&list, name) == (name <= 8 && !(listed >> (name - 1) & 1)));
+        for (unsigned name = 1; name <= LAST_SHARD; name++)
+            ck_assert(owner_has_left(&list, name) == !is_listed[name]);
+        ck_assert(!owner_has_left(&list, LAST_SHARD + 1));
 
         /* A corrupt text that is refused leaves an empty list. */
         text.data[(size_t)rand_r(&seed) % text.len] = (char)(rand_r(&seed) % 256);
-        ck_assert(owner_parse_list(&list, text.data) || list.count == 0);
+        if (!owner_parse_list(&list, text.data))
+            ck_assert_uint_eq(list.count, 0);
     }
-
-    buf_free(&text);
-    buf_free(&back);
 }
 END_TEST
 
@@ -191,18 +206,21 @@ START_TEST(a_shard_has_one_file)
                                          "other.2", "owner.4294967298"};
     ck_assert_uint_eq(owner_shard_of_file("owner"), 1);
     ck_assert_uint_eq(owner_shard_of_file("owner.27"), 27);
-    for (size_t i = 0; i < sizeof others / sizeof *others; i++)
-        ck_assert_uint_eq(owner_shard_of_file(others[i]), 0);
+    FOR_EACH (name, others)
+        ck_assert_uint_eq(owner_shard_of_file(*name), 0);
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {
-        what_was_written_is_read,    a_corrupt_line_is_refused_or_well_formed,
-        malformed_lines_are_refused, lists_are_read_as_written,
-        a_shard_has_one_file,        NULL};
-    Suite *suite = suite_create("owner");
+    const TTest *const tests[] = {an_owner_line_is_read_as_it_was_written,
+                                  a_corrupt_line_is_refused_or_well_formed,
+                                  malformed_lines_are_refused,
+                                  a_line_may_have_the_largest_number_and_a_dash_for_a_released_disk,
+                                  a_shard_list_is_read_as_it_was_written,
+                                  a_shard_has_one_file,
+                                  NULL};
+    Suite *suite = suite_create("common_owner");
     suite_case(suite, "owner", tests);
     return suite_run(suite);
 }

@@ -8,7 +8,7 @@
 #include "tests/unit/suite.h"
 
 /* It is 00:30 on 2 July 2030 in a zone that is one hour ahead of UTC, and two in summer. */
-static uint64_t start_clock(void)
+static uint64_t set_zone_and_get_now(void)
 {
     uint64_t now_ms;
     ck_assert(!setenv("TZ", "CET-1CEST,M3.5.0,M10.5.0/3", 1));
@@ -18,17 +18,19 @@ static uint64_t start_clock(void)
 }
 
 /* Returns the time in UTC, or the reason for the refusal. */
-static const char *parse(const char *text)
+static const char *parse_past_time(const char *text)
 {
     static char iso[ISO_TIME_TEXT];
     uint64_t ms;
-    const char *why = past_time_parse(text, start_clock(), &ms);
+    const char *why = past_time_parse(text, set_zone_and_get_now(), &ms);
     return why ? why : iso_time_text(ms, iso);
 }
 
 START_TEST(past_times_are_read_in_many_forms)
 {
-    static const char *const cases[][2] = {
+    static const struct {
+        const char *typed, *utc;
+    } rows[] = {
         {"2030-01-31", "2030-01-30T23:00:00.000Z"},
         {" 2030-06-30 9:05 ", "2030-06-30T07:05:00.000Z"},
         /* A past time in whole seconds includes all of that second. */
@@ -47,29 +49,33 @@ START_TEST(past_times_are_read_in_many_forms)
         {"2 hours ago", "2030-07-01T20:30:00.000Z"},
     };
 
-    for (size_t i = 0; i < sizeof cases / sizeof cases[0]; i++)
-        ck_assert_str_eq(parse(cases[i][0]), cases[i][1]);
+    FOR_EACH (row, rows)
+        ck_assert_str_eq(parse_past_time(row->typed), row->utc);
 }
 END_TEST
 
-START_TEST(a_refusal_names_its_cause)
+START_TEST(other_text_is_refused_as_no_time)
 {
     static const char *const invalid[] = {
         "",         "ago",   "2030", "20300131", "2030-02-30", "01/02/2030", "2030-01-3114:30",
         "0:10 PST", "2:30pm"};
-    for (size_t i = 0; i < sizeof invalid / sizeof invalid[0]; i++)
-        ck_assert_msg(strstr(parse(invalid[i]), "is not a time"), "%s", invalid[i]);
+    FOR_EACH (text, invalid)
+        ck_assert_msg(strstr(parse_past_time(*text), "is not a time"), "%s", *text);
+}
+END_TEST
 
+START_TEST(a_past_time_must_be_between_1970_and_now)
+{
     /* A time without a date is on the current day, and it is only 00:30. */
-    ck_assert_str_eq(parse("14:30"), "is in the future");
-    ck_assert_str_eq(parse("99999d"), "is before 1970");
+    ck_assert_str_eq(parse_past_time("14:30"), "is in the future");
+    ck_assert_str_eq(parse_past_time("99999d"), "is before 1970");
 }
 END_TEST
 
 START_TEST(future_times_are_read_or_refused)
 {
     static const struct row {
-        const char *name;
+        const char *typed;
         enum default_zone zone;
         const char *result; /* The time in UTC, or a part of the refusal. */
     } rows[] = {
@@ -95,17 +101,20 @@ START_TEST(future_times_are_read_or_refused)
     FOR_EACH (row, rows) {
         char iso[ISO_TIME_TEXT];
         uint64_t ms;
-        const char *why = future_time_parse(row->name, start_clock(), row->zone, &ms);
-        ck_row(strstr(why ? why : iso_time_text(ms, iso), row->result) != NULL);
+        const char *why = future_time_parse(row->typed, set_zone_and_get_now(), row->zone, &ms);
+
+        const char *result = why ? why : iso_time_text(ms, iso);
+        ck_assert_msg(strstr(result, row->result), "'%s' gives '%s'", row->typed, result);
     }
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {past_times_are_read_in_many_forms, a_refusal_names_its_cause,
-                                  future_times_are_read_or_refused, NULL};
-    Suite *suite = suite_create("past_time");
+    const TTest *const tests[] = {
+        past_times_are_read_in_many_forms, other_text_is_refused_as_no_time,
+        a_past_time_must_be_between_1970_and_now, future_times_are_read_or_refused, NULL};
+    Suite *suite = suite_create("common_past_time");
     suite_case(suite, "past_time", tests);
     return suite_run(suite);
 }

@@ -5,7 +5,7 @@
 #include "common/format/iso_time.h"
 #include "common/format/objects/properties.h"
 #include "common/format/objects/tags.h"
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 
 static void random_text(struct buf *out, unsigned *seed, size_t characters)
 {
@@ -16,8 +16,7 @@ static void random_text(struct buf *out, unsigned *seed, size_t characters)
         buf_adds(out, alphabet[(size_t)rand_r(seed) % (sizeof alphabet / sizeof alphabet[0])]);
 }
 
-/* tags_add() and tags_add_header() return the reason for a refusal, so a true result is an
- * error. */
+/* tags_add() and tags_add_header() return the reason for a refusal, or NULL. */
 START_TEST(random_tags_are_found_and_sorted)
 {
     unsigned seed = 25;
@@ -27,12 +26,12 @@ START_TEST(random_tags_are_found_and_sorted)
         buf_clear(&tags);
         for (size_t count = 1; count <= TAGS_PER_OBJECT; count++) {
             random_text(&key, &seed, (size_t)rand_r(&seed) % TAG_KEY_MAX);
-            buf_addc(&key, (char)('a' + count));
+            buf_addc(&key, (char)('a' + count)); /* This makes the key unique. */
             random_text(&value, &seed, (size_t)rand_r(&seed) % (TAG_VALUE_MAX + 1));
-            ck_assert(!tags_add(&tags, key.data, buf_text(&value), TAGS_PER_OBJECT));
+            ck_assert_ptr_null(tags_add(&tags, key.data, buf_text(&value), TAGS_PER_OBJECT));
 
             /* A key cannot be repeated. */
-            ck_assert(tags_add(&tags, key.data, "again", TAGS_PER_OBJECT + 1));
+            ck_assert_ptr_nonnull(tags_add(&tags, key.data, "again", TAGS_PER_OBJECT + 1));
             buf_clear(&lines);
             properties_replace(&lines, "", PROPERTY_TAGS, tags.data);
             ck_assert(tags_count(lines.data) == count);
@@ -41,7 +40,7 @@ START_TEST(random_tags_are_found_and_sorted)
         }
 
         /* An eleventh tag is refused. */
-        ck_assert(tags_add(&tags, "eleventh", "", TAGS_PER_OBJECT));
+        ck_assert_ptr_nonnull(tags_add(&tags, "eleventh", "", TAGS_PER_OBJECT));
 
         /* The tags are sorted by key. */
         struct tag tag, previous = {"", ""};
@@ -56,7 +55,17 @@ START_TEST(random_tags_are_found_and_sorted)
 }
 END_TEST
 
-START_TEST(a_tag_header_is_normalized_or_refused)
+START_TEST(a_tag_header_is_sorted_and_encoded_again)
+{
+    SCOPED_BUF tags = BUF_INIT;
+
+    ck_assert_ptr_null(tags_add_header(&tags, "b=x+y%2B&a&c=1=2"));
+
+    ck_assert_str_eq(tags.data, "a=&b=x%20y%2B&c=1%3D2");
+}
+END_TEST
+
+START_TEST(a_malformed_tag_header_is_refused)
 {
     static const char *const bad[] = {
         "=v",      /* an empty key */
@@ -68,20 +77,15 @@ START_TEST(a_tag_header_is_normalized_or_refused)
         "aws:x=1", /* a reserved prefix */
         "a=%3C",   /* the character '<' */
     };
-    struct buf tags = BUF_INIT;
-    ck_assert(!tags_add_header(&tags, "b=x+y%2B&a&c=1=2"));
-    ck_assert_str_eq(tags.data, "a=&b=x%20y%2B&c=1%3D2");
-    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++) {
-        buf_clear(&tags);
-        ck_assert_msg(tags_add_header(&tags, bad[i]), "%s", bad[i]);
+    FOR_EACH (header, bad) {
+        SCOPED_BUF tags = BUF_INIT;
+        ck_assert_msg(tags_add_header(&tags, *header) != NULL, "accepted %s", *header);
     }
-    buf_free(&tags);
 }
 END_TEST
 
-/* A retention is "MODE UNTIL". The last two arguments of object_lock_refusal() and
- * retention_may_change() are the current time, and whether the request bypasses governance. */
-START_TEST(a_lock_yields_only_as_its_mode_allows)
+/* A retention is "MODE UNTIL", where UNTIL is a time in milliseconds. */
+START_TEST(a_malformed_lock_is_refused)
 {
     static const char *const bad[] = {
         PROPERTY_RETENTION ": COMPLIANCE\n", PROPERTY_RETENTION ": FOREVER 5\n",
@@ -89,28 +93,68 @@ START_TEST(a_lock_yields_only_as_its_mode_allows)
         PROPERTY_LEGAL_HOLD ": MAYBE\n"};
 
     struct object_lock lock;
-    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
-        ck_assert_msg(!object_lock_read(&lock, bad[i]), "%s", bad[i]);
-
-    /* A compliance retention cannot be bypassed, shortened or weakened. */
-    ck_assert(object_lock_read(&lock, PROPERTY_RETENTION ": COMPLIANCE 100\n"));
-    ck_assert(object_lock_refusal(&lock, 99, true) && !object_lock_refusal(&lock, 100, false));
-    const struct retention *old = &lock.retention;
-    ck_assert(retention_may_change(old, &(struct retention){RETENTION_COMPLIANCE, 100}, 1, false));
-    ck_assert(!retention_may_change(old, &(struct retention){RETENTION_COMPLIANCE, 99}, 1, true));
-    ck_assert(!retention_may_change(old, &(struct retention){RETENTION_GOVERNANCE, 200}, 1, true));
-
-    /* A governance retention can be bypassed. */
-    ck_assert(object_lock_read(&lock, PROPERTY_RETENTION ": GOVERNANCE 100\n"));
-    ck_assert(object_lock_refusal(&lock, 99, false) && !object_lock_refusal(&lock, 99, true));
-
-    /* A legal hold never expires, and cannot be bypassed. */
-    ck_assert(object_lock_read(&lock, PROPERTY_LEGAL_HOLD ": ON\n"));
-    ck_assert(object_lock_refusal(&lock, UINT64_MAX, true));
+    FOR_EACH (header, bad)
+        ck_assert_msg(!object_lock_read(&lock, *header), "accepted %s", *header);
 }
 END_TEST
 
-START_TEST(iso_times_are_parsed_strictly)
+/* Whether a request asks to bypass governance. */
+static const bool with_bypass = true;
+static const bool without_bypass = false;
+
+static struct object_lock lock_of(const char *headers)
+{
+    struct object_lock lock;
+    ck_assert(object_lock_read(&lock, headers));
+    return lock;
+}
+
+static bool is_locked_at(const struct object_lock *lock, uint64_t now_ms, bool bypass)
+{
+    return object_lock_refusal(lock, now_ms, bypass);
+}
+
+START_TEST(a_compliance_retention_cannot_be_bypassed_but_expires)
+{
+    struct object_lock lock = lock_of(PROPERTY_RETENTION ": COMPLIANCE 100\n");
+
+    ck_assert(is_locked_at(&lock, 99, with_bypass));
+    ck_assert(!is_locked_at(&lock, 100, without_bypass));
+}
+END_TEST
+
+START_TEST(a_compliance_retention_cannot_be_shortened_or_weakened)
+{
+    struct object_lock lock = lock_of(PROPERTY_RETENTION ": COMPLIANCE 100\n");
+    const struct retention same = {RETENTION_COMPLIANCE, .until_ms = 100};
+    const struct retention shorter = {RETENTION_COMPLIANCE, .until_ms = 99};
+    const struct retention weaker = {RETENTION_GOVERNANCE, .until_ms = 200};
+    const uint64_t now_ms = 1;
+
+    ck_assert(retention_may_change(&lock.retention, &same, now_ms, without_bypass));
+    ck_assert(!retention_may_change(&lock.retention, &shorter, now_ms, with_bypass));
+    ck_assert(!retention_may_change(&lock.retention, &weaker, now_ms, with_bypass));
+}
+END_TEST
+
+START_TEST(a_governance_retention_can_be_bypassed)
+{
+    struct object_lock lock = lock_of(PROPERTY_RETENTION ": GOVERNANCE 100\n");
+
+    ck_assert(is_locked_at(&lock, 99, without_bypass));
+    ck_assert(!is_locked_at(&lock, 99, with_bypass));
+}
+END_TEST
+
+START_TEST(a_legal_hold_never_expires_and_cannot_be_bypassed)
+{
+    struct object_lock lock = lock_of(PROPERTY_LEGAL_HOLD ": ON\n");
+
+    ck_assert(is_locked_at(&lock, UINT64_MAX, with_bypass));
+}
+END_TEST
+
+START_TEST(incomplete_and_impossible_iso_times_are_refused)
 {
     static const char *const bad[] = {"",
                                       "2030-01-01",
@@ -121,21 +165,36 @@ START_TEST(iso_times_are_parsed_strictly)
                                       "2030-01-01T00:00:00.Z",
                                       "1969-12-31T23:59:59Z"};
 
-    unsigned seed = 25;
-    char text[ISO_TIME_TEXT];
     uint64_t ms;
-    for (size_t i = 0; i < sizeof bad / sizeof bad[0]; i++)
-        ck_assert_msg(!iso_time_parse(bad[i], &ms), "%s", bad[i]);
+    FOR_EACH (text, bad)
+        ck_assert_msg(!iso_time_parse(*text, &ms), "accepted %s", *text);
+}
+END_TEST
 
-    /* Fractions and time zones are understood, and a time without a zone is in UTC. */
-    ck_assert(iso_time_parse("1970-01-01T01:30:01.2345+01:30", &ms) && ms == 1234);
-    ck_assert(iso_time_parse("1970-01-01T00:00:00.5-0130", &ms) && ms == 5400500);
-    ck_assert(iso_time_parse("9999-12-31T23:59:59.999Z", &ms) && ms == 253402300799999);
-    ck_assert(iso_time_parse("1970-01-01T00:00:02", &ms) && ms == 2000);
+static uint64_t ms_of(const char *iso_time)
+{
+    uint64_t ms;
+    ck_assert_msg(iso_time_parse(iso_time, &ms), "refused %s", iso_time);
+    return ms;
+}
 
+START_TEST(an_iso_time_may_have_a_fraction_and_a_zone_and_is_otherwise_in_utc)
+{
+    ck_assert_uint_eq(ms_of("1970-01-01T01:30:01.2345+01:30"), 1234);
+    ck_assert_uint_eq(ms_of("1970-01-01T00:00:00.5-0130"), 90 * 60 * 1000 + 500);
+    ck_assert_uint_eq(ms_of("9999-12-31T23:59:59.999Z"), 253402300799999);
+    ck_assert_uint_eq(ms_of("1970-01-01T00:00:02"), 2000);
+}
+END_TEST
+
+START_TEST(a_printed_iso_time_is_read_back)
+{
+    unsigned seed = 25;
     for (size_t round = 0; round < 1000; round++) {
-        uint64_t when = (uint64_t)rand_r(&seed) * 100003;
-        ck_assert(iso_time_parse(iso_time_text(when, text), &ms) && ms == when);
+        /* The factor spreads the times over several thousand years. */
+        uint64_t ms = (uint64_t)rand_r(&seed) * 100003;
+        char text[ISO_TIME_TEXT];
+        ck_assert_uint_eq(ms_of(iso_time_text(ms, text)), ms);
     }
 }
 END_TEST
@@ -143,9 +202,19 @@ END_TEST
 int main(void)
 {
     const TTest *const tests[] = {
-        random_tags_are_found_and_sorted, a_tag_header_is_normalized_or_refused,
-        a_lock_yields_only_as_its_mode_allows, iso_times_are_parsed_strictly, NULL};
-    Suite *suite = suite_create("properties");
+        random_tags_are_found_and_sorted,
+        a_tag_header_is_sorted_and_encoded_again,
+        a_malformed_tag_header_is_refused,
+        a_malformed_lock_is_refused,
+        a_compliance_retention_cannot_be_bypassed_but_expires,
+        a_compliance_retention_cannot_be_shortened_or_weakened,
+        a_governance_retention_can_be_bypassed,
+        a_legal_hold_never_expires_and_cannot_be_bypassed,
+        incomplete_and_impossible_iso_times_are_refused,
+        an_iso_time_may_have_a_fraction_and_a_zone_and_is_otherwise_in_utc,
+        a_printed_iso_time_is_read_back,
+        NULL};
+    Suite *suite = suite_create("common_properties");
     suite_case(suite, "properties", tests);
     return suite_run(suite);
 }

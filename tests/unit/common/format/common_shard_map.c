@@ -16,120 +16,167 @@
 #include "common/base/buf.h"
 #include "common/base/json.h"
 #include "common/format/objects/version.h"
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 
 static unsigned seed = 16;
 
-static unsigned below(size_t n)
+static unsigned random_below(size_t n)
 {
     return (unsigned)((size_t)rand_r(&seed) % n);
 }
 
-/* Returns version 7 of a map of the shards 1 to 4. `joins` or `leaves` names the shard that does
- * so, and is otherwise 0. */
+enum { SHARDS = 4, MAP_VERSION = 7, NO_SHARD = 0 };
+
+/* Returns the map that shard `self` has of the shards 1 to 4. Shard N is shards[N - 1]. */
 static struct shard_map *map_of(unsigned self, unsigned joins, unsigned leaves)
 {
-    struct shard_map *map = shard_map_new(4);
+    struct shard_map *map = shard_map_new(SHARDS);
     ck_assert_ptr_nonnull(map);
-    while (map->count < 4)
-        map->shards[map->count++] = (struct shard){.name = ++map->last, .masters = "host:1"};
+    for (unsigned name = 1; name <= SHARDS; name++)
+        map->shards[name - 1] = (struct shard){.name = name, .masters = "host:1"};
+    map->count = SHARDS;
+    map->last = SHARDS;
     map->self = self;
-    shard_map_begin(map, 7, joins, leaves);
+    shard_map_begin(map, MAP_VERSION, joins, leaves);
     return map;
 }
 
-static void set(char position[SHARD_POSITION], const char *to)
+static struct shard_map *map_while_shard_4_joins(unsigned self)
+{
+    return map_of(self, 4, NO_SHARD);
+}
+
+static struct shard_map *map_while_shard_4_leaves(unsigned self)
+{
+    return map_of(self, NO_SHARD, 4);
+}
+
+static void set_position(char position[SHARD_POSITION], const char *to)
 {
     (void)snprintf(position, SHARD_POSITION, "%s", to);
 }
 
 START_TEST(a_new_shard_takes_an_even_share_from_each)
 {
-    struct shard_map *map = map_of(1, 4, 0);
-    unsigned given[4] = {0};
+    enum { KEYS = 12000, OLD_SHARDS = 3 };
+    struct shard_map *map = map_while_shard_4_joins(1);
+    unsigned keys_given_by[1 + OLD_SHARDS] = {0};
 
-    for (unsigned n = 0; n < 12000; n++) {
+    for (unsigned n = 0; n < KEYS; n++) {
         char key[16];
-        struct shard_route way =
-            shard_map_route(map, key, (size_t)snprintf(key, sizeof key, "/%u", n));
-        ck_assert(way.from < 4 && (way.to == way.from || way.to == 4));
-        ck_assert_uint_eq(shard_map_destination(map, key, strlen(key)),
-                          way.from == 1 && way.to == 4 ? 4 : 0);
-        given[way.from] += way.to == 4;
+        size_t len = (size_t)snprintf(key, sizeof key, "/%u", n);
+        struct shard_route route = shard_map_route(map, key, len);
+
+        /* A key stays on its old shard, or moves to shard 4. */
+        ck_assert_uint_le(route.from, OLD_SHARDS);
+        bool moves = route.to != route.from;
+        if (moves) {
+            ck_assert_uint_eq(route.to, 4);
+            keys_given_by[route.from]++;
+        }
+
+        /* This is shard 1's map, so only its own moving keys have a destination. */
+        unsigned destination = shard_map_destination(map, key, len);
+        ck_assert_uint_eq(destination, moves && route.from == 1 ? 4 : NO_SHARD);
     }
 
-    /* Each shard gives up a quarter of its 4,000 keys. */
-    for (unsigned name = 1; name < 4; name++)
-        ck_assert(given[name] > 900 && given[name] < 1100);
+    /* Each old shard gives up a quarter of its keys, within 10%. */
+    const unsigned share = KEYS / OLD_SHARDS / SHARDS;
+    for (unsigned name = 1; name <= OLD_SHARDS; name++) {
+        ck_assert_uint_gt(keys_given_by[name], share - share / 10);
+        ck_assert_uint_lt(keys_given_by[name], share + share / 10);
+    }
     free(map);
 }
 END_TEST
 
-/* Shard 4 leaves, and only shard 1 has taken the batch in flight. */
+/* Returns the shard at which a request arrives after three redirects, or NO_SHARD. */
+static unsigned follow_redirects(struct shard_map *const *map_by_name, unsigned first,
+                                 const char *key)
+{
+    unsigned shard = first;
+    for (int hops = 0; hops < 3 && shard != NO_SHARD; hops++)
+        shard = shard_map_owner(map_by_name[shard], key, strlen(key));
+    return shard;
+}
+
 START_TEST(redirects_end_at_the_one_owner)
 {
-    struct shard_map *maps[5];
-    for (unsigned name = 1; name <= 4; name++) {
-        maps[name] = map_of(name, 0, 4);
-        set(maps[name]->shards[3].taken, name == 1 ? "/6" : "/3");
+    /* Shard 4 has handed over its keys before "/3", and those from there to "/6" are in flight.
+     * Only shard 1 has taken that batch. */
+    struct shard_map *map_by_name[1 + SHARDS];
+    for (unsigned name = 1; name <= SHARDS; name++) {
+        map_by_name[name] = map_while_shard_4_leaves(name);
+        set_position(shard_map_find(map_by_name[name], 4)->taken, "/3");
     }
-    set(maps[4]->given, "/3");
-    set(maps[4]->sent, "/6");
+    set_position(shard_map_find(map_by_name[1], 4)->taken, "/6");
+    set_position(map_by_name[4]->given, "/3");
+    set_position(map_by_name[4]->sent, "/6");
 
     for (unsigned n = 0; n < 1000; n++) {
         char key[16];
         size_t len = (size_t)snprintf(key, sizeof key, "/%u", n);
-        struct shard_route way = shard_map_route(maps[1], key, len);
-        bool in_flight = way.from == 4 && key[1] >= '3' && key[1] < '6';
-        unsigned owner = key[1] >= '6' ? way.from : in_flight && way.to != 1 ? 0 : way.to;
+        struct shard_route route = shard_map_route(map_by_name[1], key, len);
+        bool is_sent = strcmp(key, "/6") < 0;
+        bool is_in_flight = route.from == 4 && is_sent && strcmp(key, "/3") >= 0;
+        unsigned owner = is_sent ? route.to : route.from;
+        if (is_in_flight && route.to != 1)
+            owner = NO_SHARD;
 
-        /* Wherever a request starts, it reaches the owner, or no owner while its key is in
-         * flight. */
-        for (unsigned first = 1; first <= 4; first++) {
-            unsigned at = first;
-            for (int hops = 0; at && hops < 3; hops++)
-                at = shard_map_owner(maps[at], key, len);
-            ck_assert_uint_eq(at, in_flight && first == 4 ? 0 : owner);
+        for (unsigned first = 1; first <= SHARDS; first++) {
+            unsigned reached = follow_redirects(map_by_name, first, key);
+            /* Shard 4 does not know yet that shard 1 has taken the batch. */
+            if (is_in_flight && first == 4)
+                ck_assert_uint_eq(reached, NO_SHARD);
+            else
+                ck_assert_uint_eq(reached, owner);
         }
     }
 
-    for (unsigned name = 1; name <= 4; name++)
-        free(maps[name]);
+    for (unsigned name = 1; name <= SHARDS; name++)
+        free(map_by_name[name]);
 }
 END_TEST
 
-/* A shard that has lost its index recovers its positions from the others. news[i] is the report of
- * shard i + 1, and `number` is the version of its map. The recovery returns 0, or the shard from
- * which it needs a newer report. */
-START_TEST(a_lost_index_is_placed_by_the_others)
+/* The recovery returns RECOVERED, or the shard from which it needs a newer report. Each step builds
+ * on the reports and positions of the earlier ones. */
+START_TEST(a_shard_that_lost_its_index_recovers_its_positions_from_the_others)
 {
-    struct shard_map *source = map_of(4, 0, 4), *destination = map_of(4, 4, 0);
-    struct peer_status news[4] = {{.number = 7, .sent = "/a", .taken = "/6"},
-                                  {.number = 6, .sent = "/b", .taken = "/3"},
-                                  {.number = 7, .stale = true}};
+    enum { RECOVERED = 0 };
+    struct peer_status reports[SHARDS] = {{.number = MAP_VERSION, .sent = "/a", .taken = "/6"},
+                                          {.number = MAP_VERSION - 1, .sent = "/b", .taken = "/3"},
+                                          {.number = MAP_VERSION, .stale = true}};
+    struct peer_status *from_shard_1 = &reports[0];
+    struct peer_status *from_shard_2 = &reports[1];
+    struct peer_status *from_shard_3 = &reports[2];
 
-    /* The source needs news from shard 2 about the current map before it knows its positions. */
-    ck_assert_uint_eq(shard_map_recover_positions(source, news), 2);
-    news[1].number = 7;
-    ck_assert_uint_eq(shard_map_recover_positions(source, news), 0);
+    /* A source needs a report from shard 2 about the current map. */
+    struct shard_map *source = map_while_shard_4_leaves(4);
+    ck_assert_uint_eq(shard_map_recover_positions(source, reports), 2);
+    from_shard_2->number = MAP_VERSION;
+    ck_assert_uint_eq(shard_map_recover_positions(source, reports), RECOVERED);
     ck_assert_str_eq(source->given, "/3");
     ck_assert_str_eq(source->sent, "/6");
 
-    /* The destination needs news from shard 3, whose own index is stale. */
-    ck_assert_uint_eq(shard_map_recover_positions(destination, news), 3);
-    news[2].stale = false;
-    ck_assert_uint_eq(shard_map_recover_positions(destination, news), 0);
-    ck_assert_str_eq(destination->shards[1].taken, "/b");
+    /* A destination needs a report from shard 3, whose own index is stale. */
+    struct shard_map *destination = map_while_shard_4_joins(4);
+    ck_assert_uint_eq(shard_map_recover_positions(destination, reports), 3);
+    from_shard_3->stale = false;
+    ck_assert_uint_eq(shard_map_recover_positions(destination, reports), RECOVERED);
+    ck_assert_str_eq(shard_map_find(destination, 2)->taken, "/b");
 
-    /* A shard's incarnation rises when its index is replaced. News about an earlier incarnation
-     * does not count. */
-    destination->shards[3].incarnation++;
-    ck_assert_uint_eq(shard_map_recover_positions(destination, news), 1);
+    /* A shard's incarnation rises when its index is replaced. Reports about an earlier incarnation
+     * do not count, so shard 1 is the first that must report again. */
+    shard_map_find(destination, 4)->incarnation++;
+    ck_assert_uint_eq(shard_map_recover_positions(destination, reports), 1);
 
     /* If all other shards are stale, nothing is in flight. */
-    news[0].stale = news[1].stale = news[2].stale = true;
-    ck_assert_uint_eq(shard_map_recover_positions(source, news), 0);
-    ck_assert(!strcmp(source->given, "/3") && !strcmp(source->sent, "/3"));
+    from_shard_1->stale = true;
+    from_shard_2->stale = true;
+    from_shard_3->stale = true;
+    ck_assert_uint_eq(shard_map_recover_positions(source, reports), RECOVERED);
+    ck_assert_str_eq(source->given, "/3");
+    ck_assert_str_eq(source->sent, "/3");
 
     free(source);
     free(destination);
@@ -144,73 +191,96 @@ static struct shard_map *read_text(const struct buf *text)
     return map;
 }
 
-START_TEST(what_was_written_is_read_and_damage_does_no_harm)
+START_TEST(a_map_is_read_back_and_a_corrupt_map_routes_to_no_unknown_shard)
 {
-    for (unsigned n = 0; n < 2000; n++) {
-        struct shard_map *map = map_of(1 + below(4), 0, below(5));
-        struct buf text = BUF_INIT;
-        map->sent[0] = '/';
-        for (size_t i = n % 50 ? below(8) : SHARD_POSITION - 2; i; i--)
-            map->sent[i] = (char)(1 + below(255));
+    for (unsigned round = 0; round < 2000; round++) {
+        unsigned self = 1 + random_below(SHARDS);
+        unsigned leaves = random_below(SHARDS + 1); /* This may be NO_SHARD. */
+        struct shard_map *map = map_of(self, NO_SHARD, leaves);
 
+        /* The position has any bytes but NUL, and sometimes the maximum length. */
+        size_t random_bytes = round % 50 == 0 ? SHARD_POSITION - 2 : random_below(8);
+        map->sent[0] = '/';
+        for (size_t i = 1; i <= random_bytes; i++)
+            map->sent[i] = (char)(1 + random_below(255));
+
+        SCOPED_BUF text = BUF_INIT;
         shard_map_write(map, &text);
-        struct shard_map *read = read_text(&text);
-        ck_assert(read && read->self == map->self && read->leaves == map->leaves);
-        ck_assert_str_eq(read->sent, map->sent);
-        free(read);
+        struct shard_map *copy = read_text(&text);
+        ck_assert_ptr_nonnull(copy);
+        ck_assert_uint_eq(copy->self, map->self);
+        ck_assert_uint_eq(copy->leaves, map->leaves);
+        ck_assert_str_eq(copy->sent, map->sent);
 
         /* A corrupt map is refused, or still routes to a shard that it has. */
-        text.data[below(text.len)] = "0123459-%/\","[below(12)];
-        read = read_text(&text);
-        ck_assert(!read || shard_map_find(read, shard_map_route(read, "/k", 2).to));
+        static const char replacements[] = "0123459-%/\",";
+        text.data[random_below(text.len)] = replacements[random_below(strlen(replacements))];
+        struct shard_map *corrupt = read_text(&text);
+        if (corrupt) {
+            struct shard_route route = shard_map_route(corrupt, "/k", strlen("/k"));
+            ck_assert_ptr_nonnull(shard_map_find(corrupt, route.to));
+        }
 
-        free(read);
+        free(corrupt);
+        free(copy);
         free(map);
-        buf_free(&text);
     }
 }
 END_TEST
 
-/* The last argument says whether the shard is a cluster of masters. A cluster keeps its seven
- * newest addresses, and a single master replaces all others. */
-START_TEST(a_group_keeps_its_newest_masters)
+START_TEST(a_cluster_keeps_its_seven_newest_masters_and_a_single_master_replaces_them)
 {
+    static const char *const addresses[] = {"a:1", "b:1", "c:1", "d:1", "e:1",
+                                            "f:1", "g:1", "h:1", "i:1"};
     struct shard shard = {.name = 1};
-    for (char address[] = "a:1"; address[0] <= 'i'; address[0]++)
-        shard_add_master(&shard, address, true);
-    shard_add_master(&shard, "e:1", true);
+
+    bool is_cluster = true;
+    FOR_EACH (address, addresses)
+        shard_add_master(&shard, *address, is_cluster);
+    shard_add_master(&shard, "e:1", is_cluster); /* A known address keeps its place. */
     ck_assert_str_eq(shard.masters, "i:1,h:1,g:1,f:1,e:1,d:1,c:1");
-    shard_add_master(&shard, "e:1", false);
+
+    is_cluster = false;
+    shard_add_master(&shard, "e:1", is_cluster);
     ck_assert_str_eq(shard.masters, "e:1");
 }
 END_TEST
+
+static struct key key_that_moves_from_shard_4_to_1(const struct shard_map *map)
+{
+    struct key key;
+    for (unsigned n = 0;; n++) {
+        key.len = (size_t)snprintf(key.bytes, sizeof key.bytes, "/b/%u", n);
+        struct shard_route route = shard_map_route(map, key.bytes, key.len);
+        if (route.from == 4 && route.to == 1)
+            return key;
+    }
+}
 
 /* Shard 4 leaves, and the batch that the destination has taken ends within a history. The history
  * is the keys of an object's versions, which move after the object, newest first. */
 START_TEST(a_history_follows_its_object)
 {
-    struct shard_map *map = map_of(1, 0, 4);
-    struct key key, newer, older;
-    for (unsigned n = 0;; n++) {
-        key.len = (size_t)snprintf(key.bytes, sizeof key.bytes, "/b/%u", n);
-        struct shard_route route = shard_map_route(map, key.bytes, key.len);
-        if (route.from == 4 && route.to == 1)
-            break;
-    }
+    struct shard_map *map = map_while_shard_4_leaves(1);
     char *taken = shard_map_find(map, 4)->taken;
+    struct key key = key_that_moves_from_shard_4_to_1(map);
+    struct key newer, older;
     ck_assert_int_eq(version_key(&newer, &key, (struct version_id){VERSION_MARKER, 9}), ST_OK);
     ck_assert_int_eq(version_key(&older, &key, (struct version_id){VERSION_OBJECT, 8}), ST_OK);
-    set(taken, key.bytes);
+
+    /* Shard 1 has taken only the keys before the object. */
+    set_position(taken, key.bytes);
     ck_assert_uint_eq(shard_map_owner(map, newer.bytes, newer.len), 4);
 
-    set(taken, older.bytes + strlen(KEY_HISTORY));
+    /* It has now taken the object and the newer version, but not the older version. */
+    set_position(taken, older.bytes + strlen(KEY_HISTORY));
     ck_assert_uint_eq(shard_map_owner(map, key.bytes, key.len), 1);
     ck_assert_uint_eq(shard_map_owner(map, newer.bytes, newer.len), 1);
     ck_assert_uint_eq(shard_map_owner(map, older.bytes, older.len), 4);
     ck_assert(shard_map_awaits_history(map, &key));
     ck_assert(!shard_map_awaits_history(map, &newer));
 
-    shard_position_after(taken, key.bytes, key.len);
+    /* It has now taken the complete history. */ shard_position_after(taken, key.bytes, key.len);
     ck_assert_uint_eq(shard_map_owner(map, older.bytes, older.len), 1);
     ck_assert(!shard_map_awaits_history(map, &key));
     free(map);
@@ -219,14 +289,15 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {a_new_shard_takes_an_even_share_from_each,
-                                  redirects_end_at_the_one_owner,
-                                  a_lost_index_is_placed_by_the_others,
-                                  what_was_written_is_read_and_damage_does_no_harm,
-                                  a_group_keeps_its_newest_masters,
-                                  a_history_follows_its_object,
-                                  NULL};
-    Suite *suite = suite_create("shard map");
+    const TTest *const tests[] = {
+        a_new_shard_takes_an_even_share_from_each,
+        redirects_end_at_the_one_owner,
+        a_shard_that_lost_its_index_recovers_its_positions_from_the_others,
+        a_map_is_read_back_and_a_corrupt_map_routes_to_no_unknown_shard,
+        a_cluster_keeps_its_seven_newest_masters_and_a_single_master_replaces_them,
+        a_history_follows_its_object,
+        NULL};
+    Suite *suite = suite_create("common_shard_map");
     suite_case(suite, "shard map", tests);
     return suite_run(suite);
 }

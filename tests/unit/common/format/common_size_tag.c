@@ -1,4 +1,4 @@
-/* Adding a size to a condition never drops the ETag. */
+/* Tests that adding an object's size to the ETag in a request's condition never drops that ETag. */
 #include "common/format/objects/size_tag.h"
 #include "tests/unit/suite.h"
 
@@ -7,7 +7,10 @@ START_TEST(a_lost_etag_does_not_leave_only_the_size)
     struct buf match = BUF_INIT;
     /* The buffer is empty because the allocation for its ETag has failed. */
     match.failed = true;
-    ck_assert(!size_tag_add(&match, 5));
+
+    const uint64_t object_size = 5;
+    ck_assert(!size_tag_add(&match, object_size));
+
     ck_assert(!buf_ok(&match));
     buf_free(&match);
 }

@@ -1,5 +1,8 @@
-/* Tests the headers that are stored with an object: their lines, their size limit, and reading them
- * back. */
+/*
+ * Tests the headers that are stored with an object, and the metadata entry that contains them.
+ *
+ * The entry names the generation, which is the number of the object's version, and the MD5.
+ */
 #include "common/format/objects/stored_headers.h"
 
 #include <stdlib.h>
@@ -7,7 +10,7 @@
 
 #include "common/base/hashes/md5.h"
 #include "common/format/objects/meta.h"
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 
 START_TEST(added_lines_are_read_back)
 {
@@ -31,70 +34,98 @@ START_TEST(added_lines_are_read_back)
 }
 END_TEST
 
-START_TEST(the_limit_is_for_all_lines)
+START_TEST(the_size_limit_applies_to_all_lines_together)
 {
     struct buf lines = BUF_INIT;
     char value[STORED_HTTP_MAX];
     memset(value, 'x', sizeof value);
-    value[STORED_HTTP_MAX - strlen("Expires: \n")] = 0;
+    value[STORED_HTTP_MAX - strlen("Expires: \n")] = '\0';
+
+    /* One line fills the limit exactly. */
     ck_assert_int_eq(stored_headers_add(&lines, "Expires", value), ST_OK);
     ck_assert_uint_eq(lines.len, STORED_HTTP_MAX);
+
     ck_assert_int_eq(stored_headers_add(&lines, "Expires", "0"), ST_METADATA_TOO_LARGE);
     ck_assert_uint_eq(lines.len, STORED_HTTP_MAX);
     buf_free(&lines);
 }
 END_TEST
 
-START_TEST(only_known_headers_are_stored_up_to_the_line_limit)
+START_TEST(an_unknown_header_is_ignored_but_empty_user_metadata_is_stored)
 {
-    struct buf lines = BUF_INIT;
+    SCOPED_BUF lines = BUF_INIT;
 
-    /* A header that larder does not store is ignored. User metadata is kept even if it is empty. */
     ck_assert_int_eq(stored_headers_add(&lines, "Cookie", "a"), ST_OK);
     ck_assert_int_eq(stored_headers_add(&lines, "X-Amz-Meta-A", ""), ST_OK);
-    ck_assert_str_eq(buf_text(&lines), "x-amz-meta-a: \n");
 
-    /* The number of lines is limited. */
-    for (unsigned i = 1; i < STORED_LINES_MAX; i++)
-        ck_assert_int_eq(stored_headers_add(&lines, "x-amz-meta-b", "c"), ST_OK);
-    ck_assert_int_eq(stored_headers_add(&lines, "x-amz-meta-b", "c"), ST_METADATA_TOO_LARGE);
-    buf_free(&lines);
+    ck_assert_str_eq(buf_text(&lines), "x-amz-meta-a: \n");
 }
 END_TEST
 
+START_TEST(the_number_of_lines_is_limited)
+{
+    SCOPED_BUF lines = BUF_INIT;
+    ck_assert_int_eq(stored_headers_add(&lines, "X-Amz-Meta-A", ""), ST_OK);
+    for (unsigned count = 1; count < STORED_LINES_MAX; count++)
+        ck_assert_int_eq(stored_headers_add(&lines, "x-amz-meta-b", "c"), ST_OK);
+
+    ck_assert_int_eq(stored_headers_add(&lines, "x-amz-meta-b", "c"), ST_METADATA_TOO_LARGE);
+}
+END_TEST
+
+/* Checks metadata with these headers and random numbers, whose magnitudes depend on `shift`. */
+static void check_metadata(const char *headers, const char *md5, const char *other_md5,
+                           unsigned shift)
+{
+    static unsigned seed = 14;
+    uint64_t generation = (uint64_t)rand_r(&seed) >> shift;
+    struct meta meta = {.headers = headers};
+    meta.stored_size = (uint64_t)rand_r(&seed) << shift;
+    meta.time_ms = (uint64_t)rand_r(&seed);
+
+    SCOPED_BUF text = BUF_INIT;
+    meta_encode(&text, &meta, generation, md5);
+
+    struct meta decoded;
+    ck_assert(meta_decode(&decoded, text.data, generation, md5));
+    ck_assert_uint_eq(decoded.stored_size, meta.stored_size);
+    ck_assert_uint_eq(decoded.time_ms, meta.time_ms);
+    ck_assert_str_eq(decoded.headers, headers);
+
+    /* Metadata does not apply to another generation or another MD5. */
+    ck_assert(!meta_decode(&decoded, text.data, generation + 1, md5));
+    ck_assert(!meta_decode(&decoded, text.data, generation, other_md5));
+
+    /* A truncated first line is refused. */
+    size_t first_line_len = text.len - strlen(headers);
+    buf_truncate(&text, (size_t)rand_r(&seed) % first_line_len);
+    ck_assert(!meta_decode(&decoded, text.data, generation, md5));
+}
+
 START_TEST(metadata_applies_to_only_one_version)
 {
-    unsigned seed = 14;
-    for (unsigned i = 0; i < 1000; i++) {
-        struct buf text = BUF_INIT;
-        uint64_t generation = (uint64_t)rand_r(&seed) >> i % 32;
-        const char *md5 = i % 2 ? MD5_OF_EMPTY : "";
-        struct meta read, meta = {(uint64_t)rand_r(&seed) << i % 32, (uint64_t)rand_r(&seed),
-                                  i % 3 ? "Expires: 0\n" : ""};
+    static const char *const header_sets[] = {"", "Expires: 0\n"};
+    const char *unknown_md5 = "";
 
-        meta_encode(&text, &meta, generation, md5);
-        ck_assert(meta_decode(&read, text.data, generation, md5));
-        ck_assert(read.stored_size == meta.stored_size && read.time_ms == meta.time_ms);
-        ck_assert_str_eq(read.headers, meta.headers);
-
-        /* Metadata does not apply to another generation or another MD5. */
-        ck_assert(!meta_decode(&read, text.data, generation + 1, md5));
-        ck_assert(!meta_decode(&read, text.data, generation, i % 2 ? "" : MD5_OF_EMPTY));
-
-        /* A truncated first line is refused. */
-        buf_truncate(&text, (size_t)rand_r(&seed) % (text.len - strlen(meta.headers)));
-        ck_assert(!meta_decode(&read, text.data, generation, md5));
-        buf_free(&text);
+    for (unsigned round = 0; round < 250; round++) {
+        unsigned shift = round % 32;
+        FOR_EACH (headers, header_sets) {
+            check_metadata(*headers, MD5_OF_EMPTY, unknown_md5, shift);
+            check_metadata(*headers, unknown_md5, MD5_OF_EMPTY, shift);
+        }
     }
 }
 END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {added_lines_are_read_back, the_limit_is_for_all_lines,
-                                  only_known_headers_are_stored_up_to_the_line_limit,
-                                  metadata_applies_to_only_one_version, NULL};
-    Suite *suite = suite_create("kept_fields");
+    const TTest *const tests[] = {added_lines_are_read_back,
+                                  the_size_limit_applies_to_all_lines_together,
+                                  an_unknown_header_is_ignored_but_empty_user_metadata_is_stored,
+                                  the_number_of_lines_is_limited,
+                                  metadata_applies_to_only_one_version,
+                                  NULL};
+    Suite *suite = suite_create("common_stored_headers");
     suite_case(suite, "kept_fields", tests);
     return suite_run(suite);
 }

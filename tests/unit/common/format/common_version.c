@@ -17,29 +17,37 @@
 
 #include "common/base/buf.h"
 #include "common/format/placement/placement.h"
-#include "tests/unit/suite.h"
+#include "tests/unit/rows.h"
 
 static unsigned seed = 1;
 
-static unsigned pick(unsigned count)
+static unsigned random_below(unsigned count)
 {
     return (unsigned)rand_r(&seed) / 16 % count;
 }
 
+/* Returns a generation of any magnitude, but never 0. */
 static uint64_t random_generation(void)
 {
-    return ((uint64_t)pick(1 << 26) << 38 | pick(1 << 26)) >> pick(64) | 1;
+    uint64_t high_bits = (uint64_t)random_below(1 << 26) << 38;
+    uint64_t low_bits = random_below(1 << 26);
+    return (high_bits | low_bits) >> random_below(64) | 1;
 }
 
 /* The keys use the characters of a history key's tail, and some have the maximum length. */
 static struct key random_key(void)
 {
+    static const char alphabet[] = "\1\377f0vds";
+    bool is_longest = random_below(10) == 0;
+    size_t len = is_longest ? KEY_BUCKET_MAX + 2 + KEY_MAX : 2 + random_below(40);
+
     char bytes[KEY_CAPACITY];
-    struct key key;
-    size_t len = pick(10) ? 2 + pick(40) : KEY_BUCKET_MAX + 2 + KEY_MAX;
     for (size_t i = 0; i < len; i++)
-        bytes[i] = "\1\377f0vds"[pick(7)];
-    bytes[0] = bytes[KEY_BUCKET_MAX + 1] = '/';
+        bytes[i] = alphabet[random_below(sizeof alphabet - 1)];
+    bytes[0] = '/';
+    bytes[KEY_BUCKET_MAX + 1] = '/'; /* This ends the bucket's name in the longest key. */
+
+    struct key key;
     ck_assert_int_eq(key_from_bytes(&key, bytes, len), ST_OK);
     return key;
 }
@@ -62,20 +70,40 @@ static void check_name(const struct key *key, uint64_t generation, enum naming n
     ck_assert(!name_parse(path, strlen(path), &parsed, &parsed_generation, &parsed_naming,
                           &REPLICA_LABEL));
     ck_assert_str_eq(parsed.bytes, owner->bytes);
-    ck_assert(parsed_generation == generation && parsed_naming == naming);
+    ck_assert_uint_eq(parsed_generation, generation);
+    ck_assert_int_eq(parsed_naming, naming);
     free(path);
 }
 
-START_TEST(the_stored_forms_are_fixed)
+static struct key history_key_of(const struct key *object, struct version_id id)
 {
-    struct key key, version;
-    ck_assert_int_eq(key_from_bytes(&key, "/b/k", 4), ST_OK);
-    ck_assert_int_eq(version_key(&version, &key, (struct version_id){VERSION_NULL, 0}), ST_OK);
+    struct key history_key;
+    ck_assert_int_eq(version_key(&history_key, object, id), ST_OK);
+    return history_key;
+}
+
+START_TEST(the_history_key_of_the_null_version_ends_in_zeros)
+{
+    struct key object;
+    ck_assert_int_eq(key_from_bytes(&object, "/b/k", strlen("/b/k")), ST_OK);
+
+    struct key version = history_key_of(&object, (struct version_id){.kind = VERSION_NULL});
+
     ck_assert_str_eq(version.bytes, "/admin/s3/h/b/k\00100000000000000000");
-    ck_assert_int_eq(version_key(&version, &key, version_id_of(17, NAMING_MARKER)), ST_OK);
+}
+END_TEST
+
+START_TEST(a_delete_marker_has_a_fixed_history_key_and_file_name)
+{
+    const uint64_t generation = 17; /* Its inverse ends in "ee". */
+    struct key object;
+    ck_assert_int_eq(key_from_bytes(&object, "/b/k", strlen("/b/k")), ST_OK);
+
+    struct key version = history_key_of(&object, version_id_of(generation, NAMING_MARKER));
+    char *path = path_of(&version, generation, NAMING_MARKER);
+
     ck_assert_str_eq(version.bytes, "/admin/s3/h/b/k\001ffffffffffffffeed");
-    char *path = path_of(&version, 17, NAMING_MARKER);
-    ck_assert_str_eq(path + strlen("/aa/bb/"), "L2Ivaw==.17d");
+    ck_assert_str_eq(path + strlen("/aa/bb/"), "L2Ivaw==.17d"); /* This is "/b/k" in base64. */
     free(path);
 }
 END_TEST
@@ -86,65 +114,128 @@ START_TEST(malformed_ids_are_refused)
         "",   "v",   "0v",  "01v", "1",   "10",   "1s",  "1n",
         "1V", "-1v", "+1v", " 1v", "1v ", "NULL", "1vv", "18446744073709551616v"};
     struct version_id id;
-    for (size_t i = 0; i < sizeof texts / sizeof *texts; i++)
-        ck_assert_msg(!version_id_parse(&id, texts[i]), "%s", texts[i]);
+    FOR_EACH (text, texts)
+        ck_assert_msg(!version_id_parse(&id, *text), "accepted '%s'", *text);
 }
 END_TEST
 
-START_TEST(a_version_keeps_its_id_files_and_placement)
+enum { ROUNDS = 2000 };
+
+/* A random version of a random object. */
+struct sample {
+    struct key object;
+    uint64_t generation;
+    enum naming naming;
+    struct version_id id;
+    struct key history_key;
+};
+
+static struct sample random_version(void)
 {
     static const enum naming namings[] = {NAMING_LARDER, NAMING_VERSION, NAMING_MARKER,
                                           NAMING_NULL_MARKER};
-    static const char *const volumes[] = {"a:1", "b:1", "c:1"};
-    for (unsigned i = 0; i < 2000; i++) {
-        struct key key = random_key(), version, object;
-        uint64_t generation = random_generation();
-        enum naming naming = namings[pick(4)];
-        struct version_id id = version_id_of(generation, naming), parsed;
-        struct location before[3], after[3];
+    struct sample version;
+    version.object = random_key();
+    version.generation = random_generation();
+    version.naming = namings[random_below(ROW_COUNT(namings))];
+    version.id = version_id_of(version.generation, version.naming);
+    version.history_key = history_key_of(&version.object, version.id);
+    return version;
+}
+
+START_TEST(a_version_id_is_read_back_from_its_text_and_from_its_history_key)
+{
+    for (int round = 0; round < ROUNDS; round++) {
+        struct sample version = random_version();
+
         char text[VERSION_ID_TEXT];
+        struct version_id from_text;
+        ck_assert(version_id_parse(&from_text, version_id_text(version.id, text)));
+        ck_assert(version_id_equal(from_text, version.id));
 
-        /* The ID survives its text and its history key. */
-        ck_assert(version_id_parse(&parsed, version_id_text(id, text)));
-        ck_assert(version_id_equal(parsed, id));
-        ck_assert_int_eq(version_key(&version, &key, id), ST_OK);
-        ck_assert_int_eq(key_from_bytes(&object, version.bytes, version.len), ST_OK);
-        ck_assert(version_id_equal(version_key_object(&object, &object), id));
-        ck_assert_str_eq(object.bytes, key.bytes);
+        /* version_key_object() may turn a history key into its object's key in place. */
+        struct key key;
+        ck_assert_int_eq(key_from_bytes(&key, version.history_key.bytes, version.history_key.len),
+                         ST_OK);
+        struct version_id from_key = version_key_object(&key, &key);
+        ck_assert(version_id_equal(from_key, version.id));
+        ck_assert_str_eq(key.bytes, version.object.bytes);
+    }
+}
+END_TEST
 
-        check_name(&version, generation, naming, &key);
-        if (id.kind != VERSION_NULL) /* This is the name of the version's tombstone. */
-            check_name(&version, 0, NAMING_LARDER, &version);
+START_TEST(a_version_is_named_after_its_object_but_its_tombstone_and_sidecar_are_not)
+{
+    for (int round = 0; round < ROUNDS; round++) {
+        struct sample version = random_version();
+        check_name(&version.history_key, version.generation, version.naming, &version.object);
 
-        /* A version is placed like its object. */
-        ck_assert(!placement_rank(&key, volumes, 3, 4, before));
-        ck_assert(!placement_rank(&version, volumes, 3, 4, after));
-        ck_assert_str_eq(before[0].name, after[0].name);
+        const uint64_t tombstone_generation = 0;
+        if (version.id.kind != VERSION_NULL)
+            check_name(&version.history_key, tombstone_generation, NAMING_LARDER,
+                       &version.history_key);
 
-        ck_assert_int_eq(version_sidecar_key(&version, &key, generation - 1), ST_OK);
-        check_name(&version, generation, NAMING_LARDER, &version);
+        struct key sidecar;
+        ck_assert_int_eq(version_sidecar_key(&sidecar, &version.object, version.generation - 1),
+                         ST_OK);
+        check_name(&sidecar, version.generation, NAMING_LARDER, &sidecar);
+    }
+}
+END_TEST
+
+static struct location first_location_of(const struct key *key)
+{
+    enum { VOLUMES = 3, DISKS_PER_VOLUME = 4 };
+    static const char *const volumes[VOLUMES] = {"a:1", "b:1", "c:1"};
+    struct location ranking[VOLUMES];
+    ck_assert_int_eq(placement_rank(key, volumes, VOLUMES, DISKS_PER_VOLUME, ranking), ST_OK);
+    return ranking[0];
+}
+
+START_TEST(a_version_is_placed_like_its_object)
+{
+    for (int round = 0; round < ROUNDS; round++) {
+        struct sample version = random_version();
+
+        struct location of_object = first_location_of(&version.object);
+        struct location of_version = first_location_of(&version.history_key);
+
+        ck_assert_str_eq(of_version.name, of_object.name);
     }
 }
 END_TEST
 
 START_TEST(newer_versions_sort_first)
 {
-    for (unsigned i = 0; i < 2000; i++) {
-        struct key key = random_key(), a, b;
-        uint64_t x = random_generation(), y = random_generation();
-        ck_assert(!version_key(&a, &key, version_id_of(x, NAMING_VERSION)));
-        ck_assert(!version_key(&b, &key, version_id_of(y, NAMING_MARKER)));
-        ck_assert((key_order(a.bytes, a.len, b.bytes, b.len) < 0) == (x > y));
+    for (int round = 0; round < ROUNDS; round++) {
+        struct key object = random_key();
+        uint64_t version_generation = random_generation();
+        uint64_t marker_generation = random_generation();
+        struct key version =
+            history_key_of(&object, version_id_of(version_generation, NAMING_VERSION));
+        struct key marker =
+            history_key_of(&object, version_id_of(marker_generation, NAMING_MARKER));
+
+        bool version_sorts_first =
+            key_order(version.bytes, version.len, marker.bytes, marker.len) < 0;
+
+        ck_assert(version_sorts_first == (version_generation > marker_generation));
     }
 }
 END_TEST
 
 int main(void)
 {
-    Suite *suite = suite_create("version");
-    (void)suite_case(suite, "version",
-                     (const TTest *const[]){the_stored_forms_are_fixed, malformed_ids_are_refused,
-                                            a_version_keeps_its_id_files_and_placement,
-                                            newer_versions_sort_first, NULL});
+    const TTest *const tests[] = {
+        the_history_key_of_the_null_version_ends_in_zeros,
+        a_delete_marker_has_a_fixed_history_key_and_file_name,
+        malformed_ids_are_refused,
+        a_version_id_is_read_back_from_its_text_and_from_its_history_key,
+        a_version_is_named_after_its_object_but_its_tombstone_and_sidecar_are_not,
+        a_version_is_placed_like_its_object,
+        newer_versions_sort_first,
+        NULL};
+    Suite *suite = suite_create("common_version");
+    (void)suite_case(suite, "version", tests);
     return suite_run(suite);
 }
