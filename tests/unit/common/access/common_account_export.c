@@ -30,7 +30,8 @@
 
 static void load(struct account_table *table, const char *lines)
 {
-    SCOPED_BUF text = BUF_INIT, why = BUF_INIT;
+    SCOPED_BUF text = BUF_INIT;
+    SCOPED_BUF why = BUF_INIT;
     buf_adds(&text, lines);
     enum status status = account_merge(table, &text, SOURCE_SEPARATE, &why);
     ck_assert_msg(status == ST_OK, "%s", buf_text(&why));
@@ -51,7 +52,9 @@ static void export_lines(const char *lines, struct buf *file)
 static enum status import_and_free_table(struct account_import import, struct account_table *table,
                                          struct buf *names)
 {
-    SCOPED_BUF why = BUF_INIT, before = BUF_INIT, after = BUF_INIT;
+    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF before = BUF_INIT;
+    SCOPED_BUF after = BUF_INIT;
     account_table_add_lines(table, false, &before);
 
     enum status status = account_import(&import, table, &why);
@@ -140,22 +143,40 @@ START_TEST(an_entry_is_imported_only_if_the_names_that_it_uses_mean_the_same)
 }
 END_TEST
 
-START_TEST(force_overrides_guards_and_tags_but_no_revocation)
+/* The importing store has another guard than the one that the export needs. */
+#define OTHER_GUARD              EXPORT_GUARD "the Deny of docs2\n"
+#define A_B_AND_A_POLICY_ON_TAGS "a secret read\nb secret read\n" POLICY("p", "ExistingObjectTag")
+
+START_TEST(an_import_is_refused_if_the_store_lacks_a_guard)
 {
+    SCOPED_BUF file = BUF_INIT;
+    export_lines(A_B_AND_A_POLICY_ON_TAGS, &file);
     struct account_table table = {0};
-    SCOPED_BUF file = BUF_INIT, added = BUF_INIT;
-    /* The importing store has another guard than the one that the export needs. */
-    struct account_import import = {.file = &file, .guards = EXPORT_GUARD "the Deny of docs2\n"};
-    export_lines("a secret read\nb secret read\n" POLICY("p", "ExistingObjectTag"), &file);
+
+    const struct account_import import = {.file = &file, .guards = OTHER_GUARD};
+    SCOPED_BUF added = BUF_INIT;
     ck_assert_int_eq(import_and_free_table(import, &table, &added), ST_CONDITION);
 
+    ck_assert_str_eq(buf_text(&added), "");
+}
+END_TEST
+
+START_TEST(force_overrides_guards_and_tags_but_no_revocation)
+{
+    SCOPED_BUF file = BUF_INIT;
+    export_lines(A_B_AND_A_POLICY_ON_TAGS, &file);
+
     /* The store has removed "a", and has revoked the secret key of "b". */
+    struct account_table table = {0};
     load(&table, "a secret read\n");
     account_table_import(&table, "a", NULL);
     const bool is_lasting = true;
     account_table_revoke(&table, "b secret read", is_lasting);
-    import.force = true;
+
+    const struct account_import import = {.file = &file, .guards = OTHER_GUARD, .force = true};
+    SCOPED_BUF added = BUF_INIT;
     ck_assert_int_eq(import_and_free_table(import, &table, &added), ST_OK);
+
     ck_assert_str_eq(buf_text(&added), "policy#p");
 }
 END_TEST
@@ -165,7 +186,9 @@ START_TEST(an_export_may_have_any_line_ends_but_must_be_complete)
     unsigned seed = 1;
     for (int round = 0; round < 200; round++) {
         struct account_table table = {0};
-        SCOPED_BUF original = BUF_INIT, file = BUF_INIT, added = BUF_INIT;
+        SCOPED_BUF original = BUF_INIT;
+        SCOPED_BUF file = BUF_INIT;
+        SCOPED_BUF added = BUF_INIT;
         const struct account_import import = {.file = &file, .guards = GUARD};
         export_lines(ANN_AS_ROOT("hidden") JOB_OF_ANN "app secret read /docs/\n", &original);
 
@@ -191,6 +214,7 @@ END_TEST
 int main(void)
 {
     const TTest *const tests[] = {an_entry_is_imported_only_if_the_names_that_it_uses_mean_the_same,
+                                  an_import_is_refused_if_the_store_lacks_a_guard,
                                   force_overrides_guards_and_tags_but_no_revocation,
                                   an_export_may_have_any_line_ends_but_must_be_complete, NULL};
     Suite *suite = suite_create("common_account_export");

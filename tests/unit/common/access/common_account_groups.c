@@ -123,7 +123,8 @@ static bool post(const char *action, const char *json_members)
 static struct account *reload_account(const char *name)
 {
     SCOPED_BUF lines = BUF_INIT;
-    account_table_add_lines(&table, false, &lines);
+    const bool only_confirmed = false;
+    account_table_add_lines(&table, only_confirmed, &lines);
     ck_assert(credentials_replace(credentials, &lines, NULL));
 
     struct account *found;

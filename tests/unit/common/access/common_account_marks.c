@@ -89,11 +89,14 @@ static int list_rights(const struct buf *file, struct buf *rights)
 static bool grants_same_when_stored(const struct buf *file, const struct buf *rights)
 {
     struct account_table table = {0};
-    SCOPED_BUF why = BUF_INIT, lines = BUF_INIT, stored_rights = BUF_INIT;
+    SCOPED_BUF why = BUF_INIT;
+    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF stored_rights = BUF_INIT;
     /* An import refuses a misleading line unless the store has it already. */
-    ck_assert(!account_merge(&table, file, SOURCE_SEPARATE, &why));
-    ck_assert(!account_merge(&table, file, SOURCE_IMPORT, &why));
-    account_table_add_lines(&table, false, &lines);
+    ck_assert_int_eq(account_merge(&table, file, SOURCE_SEPARATE, &why), ST_OK);
+    ck_assert_int_eq(account_merge(&table, file, SOURCE_IMPORT, &why), ST_OK);
+    const bool only_confirmed = false;
+    account_table_add_lines(&table, only_confirmed, &lines);
     account_table_free(&table);
 
     ck_assert_msg(list_rights(&lines, &stored_rights) != FILE_REFUSED, "%s", lines.data);
@@ -216,7 +219,8 @@ static void type_file(struct buf *out, const char *pattern, unsigned *seed)
 
 START_TEST(no_spelling_of_a_mark_grants_more)
 {
-    /* Each round mistypes the text in brackets. */ static const char *const patterns[] = {
+    /* Each round mistypes the text in brackets. */
+    static const char *const patterns[] = {
         "ann s download[ #+iam ]policies= groups=g\n" GROUP POLICY,
         "ann s download[ #+iam ]parent=/groups[ #+groups ]policies= groups=g\n" GROUP POLICY,
         "ann s download /a/ /b/[ #+iam ]status=disabled",
@@ -233,12 +237,14 @@ START_TEST(no_spelling_of_a_mark_grants_more)
     };
     unsigned seed = 1;
     FOR_EACH (pattern, patterns) {
-        SCOPED_BUF correct = BUF_INIT, intended = BUF_INIT;
+        SCOPED_BUF correct = BUF_INIT;
+        SCOPED_BUF intended = BUF_INIT;
         type_file(&correct, *pattern, NULL);
         ck_assert_int_eq(list_rights(&correct, &intended), 0);
 
         for (int round = 0; round < 300; round++) {
-            SCOPED_BUF file = BUF_INIT, rights = BUF_INIT;
+            SCOPED_BUF file = BUF_INIT;
+            SCOPED_BUF rights = BUF_INIT;
             type_file(&file, *pattern, &seed);
             if (list_rights(&file, &rights) == FILE_REFUSED)
                 continue;
@@ -256,15 +262,20 @@ END_TEST
 
 START_TEST(a_mirror_agrees_with_a_mistyped_line_that_is_stored)
 {
-    struct account_table table = {0}, normalized = {0};
-    SCOPED_BUF mirror = BUF_INIT, why = BUF_INIT;
     /* This is the stored form of a table at revision 9, with one line from that revision. */
+    struct account_table table = {0};
     ck_assert(account_table_parse(&table, "9 0\n9 0 0 ann s download # +iam policies=p\n"));
-    account_table_add_lines(&table, false, &mirror);
-    ck_assert(!account_merge(&normalized, &mirror, SOURCE_SEPARATE, &why));
+
+    /* Write a mirror of it, whose revision line describes the accounts in their normalized form. */
+    SCOPED_BUF mirror = BUF_INIT;
+    const bool only_confirmed = false;
+    account_table_add_lines(&table, only_confirmed, &mirror);
+    struct account_table normalized = {0};
+    SCOPED_BUF why = BUF_INIT;
+    ck_assert_int_eq(account_merge(&normalized, &mirror, SOURCE_SEPARATE, &why), ST_OK);
     revision_line_add(&mirror, table.revision, &normalized);
 
-    ck_assert(!account_merge(&table, &mirror, SOURCE_MIRROR, &why));
+    ck_assert_int_eq(account_merge(&table, &mirror, SOURCE_MIRROR, &why), ST_OK);
     ck_assert_str_eq(buf_text(&table.refused), "");
     ck_assert(strstr(account_table_line(&table, "ann"), "#+iam policies= status=disabled"));
     account_table_free(&table);
@@ -287,12 +298,15 @@ START_TEST(a_comment_stays_a_comment_without_the_keys_mark)
 }
 END_TEST
 
+/* Stores the line of "root" that type_file() makes of the pattern, and returns whether the stored
+ * line resembles that of the root access key. */
 static bool is_stored_like_root(const char *pattern, unsigned *seed)
 {
     struct account_table table = {0};
-    SCOPED_BUF file = BUF_INIT, why = BUF_INIT;
+    SCOPED_BUF file = BUF_INIT;
+    SCOPED_BUF why = BUF_INIT;
     type_file(&file, pattern, seed);
-    ck_assert(!account_merge(&table, &file, SOURCE_MIRROR, &why));
+    ck_assert_int_eq(account_merge(&table, &file, SOURCE_MIRROR, &why), ST_OK);
 
     bool is_root = account_marks_resemble_root(account_table_line(&table, "root"));
     account_table_free(&table);

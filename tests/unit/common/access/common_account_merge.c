@@ -65,7 +65,8 @@ static void write_file(const char *lines)
 static void write_mirror(const struct account_table *table)
 {
     buf_clear(&file);
-    account_table_add_lines(table, false, &file);
+    const bool only_confirmed = false;
+    account_table_add_lines(table, only_confirmed, &file);
     revision_line_add(&file, table->revision, table);
 }
 
@@ -74,7 +75,8 @@ static void write_mirror_without_base(const struct account_table *table)
 {
     const struct account_table no_base = {0};
     buf_clear(&file);
-    account_table_add_lines(table, false, &file);
+    const bool only_confirmed = false;
+    account_table_add_lines(table, only_confirmed, &file);
     revision_line_add(&file, table->revision, &no_base);
 }
 
@@ -101,7 +103,8 @@ static void merge_file(enum account_source source)
 static const char *stored_accounts(void)
 {
     buf_clear(&account_lines);
-    account_table_add_lines(&store, false, &account_lines);
+    const bool only_confirmed = false;
+    account_table_add_lines(&store, only_confirmed, &account_lines);
     return buf_text(&account_lines);
 }
 

@@ -47,7 +47,8 @@ static void commit(size_t limit)
     ck_assert(account_table_parse(&table, stored_form.data));
 }
 
-/* `secrets` has the members of a JSON object, with single quotes. */
+/* Requests a rotation of the table at this revision, within a size limit. `secrets` has the members
+ * of a JSON object that maps access keys to their new secret keys, with single quotes. */
 static enum status rotate(uint64_t revision, const char *secrets, size_t limit)
 {
     SCOPED_BUF body = BUF_INIT;
@@ -176,7 +177,8 @@ START_TEST(a_request_must_match_the_table)
         /* The table is at revision 9. The access key "a" has the secret key 1, and its secret key 0
          * is revoked. "b" has the secret key 2, and "gone" has been removed. */
         ck_assert(account_table_parse(&table, "9 0\n5 0 0 a 1 read\n5 0 0 b 2 read\n9 0 0 gone\n"));
-        account_table_revoke(&table, "a 0 read", false);
+        const bool is_lasting = false;
+        account_table_revoke(&table, "a 0 read", is_lasting);
 
         enum status status = rotate(row->revision, row->secrets, SPACIOUS);
 
@@ -200,7 +202,8 @@ static bool revives(const char *file, enum account_source source)
     ck_assert_int_eq(account_merge(&copy, &content, source, &why), ST_OK);
 
     SCOPED_BUF lines = BUF_INIT;
-    account_table_add_lines(&copy, false, &lines);
+    const bool only_confirmed = false;
+    account_table_add_lines(&copy, only_confirmed, &lines);
     account_table_free(&copy);
     return strstr(lines.data, " old ") != NULL;
 }
@@ -233,7 +236,8 @@ START_TEST(no_old_file_revives_a_secret_key)
         SCOPED_BUF imported = BUF_INIT;
         buf_adds(&imported, "own old read\n");
         ck_row(account_merge(&table, &imported, SOURCE_IMPORT, &why) == ST_OK);
-        account_table_revoke(&table, "own earlier read", false);
+        const bool is_lasting = false;
+        account_table_revoke(&table, "own earlier read", is_lasting);
         commit(SPACIOUS);
 
         /* Complete the mirror of that table, and then rotate all secret keys. */

@@ -86,7 +86,9 @@ END_TEST
 START_TEST(a_guessed_root_mark_does_not_undo_later_limits)
 {
     struct account_table table = {0};
-    SCOPED_BUF as_guessed = BUF_INIT, file = BUF_INIT, why = BUF_INIT;
+    SCOPED_BUF as_guessed = BUF_INIT;
+    SCOPED_BUF file = BUF_INIT;
+    SCOPED_BUF why = BUF_INIT;
     buf_adds(&as_guessed, "ann s read,write #root-user\n");
     buf_adds(&file, "ann s read,write # root-user\n");
     ck_assert(account_merge(&table, &as_guessed, SOURCE_IMPORT, &why) == ST_OK);

@@ -61,7 +61,8 @@ static void import_file(const char *lines)
 static const char *stored_accounts(void)
 {
     buf_clear(&text);
-    account_table_add_lines(&table, false, &text);
+    const bool only_confirmed = false;
+    account_table_add_lines(&table, only_confirmed, &text);
     return buf_text(&text);
 }
 

@@ -96,7 +96,8 @@ static void describe(void *out, const struct account_line *line)
 /* The word "download" is a permission only after a comma. Otherwise it is the prefix /download. */
 START_TEST(download_is_a_prefix_after_the_permissions)
 {
-    struct buf content = BUF_INIT, out = BUF_INIT;
+    struct buf content = BUF_INIT;
+    struct buf out = BUF_INIT;
     buf_adds(&content, "\na b read download # why\nc d write, download\n");
     ck_assert(!credentials_scan_eager(&content, "file", describe, &out, &out));
     ck_assert_str_eq(buf_text(&out), "2 read /download[# why]3 download,write[]");

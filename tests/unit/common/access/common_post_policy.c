@@ -18,7 +18,9 @@ static struct post_verdict verdict;
 /* The form has the bucket "b", and `field` unless that is NULL. */
 static enum status submit(const char *policy, const char *field, const char *value, uint64_t now_ms)
 {
-    SCOPED_BUF json = BUF_INIT, encoded = BUF_INIT, fields = BUF_INIT;
+    SCOPED_BUF json = BUF_INIT;
+    SCOPED_BUF encoded = BUF_INIT;
+    SCOPED_BUF fields = BUF_INIT;
     add_json(&json, policy);
     base64_add(&encoded, json.data, json.len);
     buf_adds(&encoded, "\r\n");

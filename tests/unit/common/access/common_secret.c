@@ -21,7 +21,7 @@
 
 enum { LIFETIME_S = 15 * 60 };
 
-static int64_t elapsed_s;
+static int64_t elapsed_s; /* The tests set this to move the fake clock. */
 
 FAKE(uint64_t, loop_wall_ms, void)
 {
@@ -64,7 +64,7 @@ START_TEST(a_signature_is_for_one_request_and_15_minutes)
 
         replace(&text, row->from, row->to);
         elapsed_s = row->after_s;
-        ck_assert(!http_head_parse(&head, text.data, text.len));
+        ck_assert_int_eq(http_head_parse(&head, text.data, text.len), ST_OK);
         assert_cause(row->name, secret_refusal(&head, TICKET_FOR_VOLUME), row->cause);
         bool should_be_accepted = row->cause == NULL;
         ck_row(secret_has_signed(&head) == should_be_accepted);
@@ -249,7 +249,9 @@ START_TEST(only_the_same_secret_and_purpose_decrypt)
     };
 
     FOR_EACH (row, rows) {
-        SCOPED_BUF text = BUF_INIT, encrypted = BUF_INIT, encrypted_again = BUF_INIT;
+        SCOPED_BUF text = BUF_INIT;
+        SCOPED_BUF encrypted = BUF_INIT;
+        SCOPED_BUF encrypted_again = BUF_INIT;
         char why[SECRET_WHY];
         use_secret(CLUSTER_SECRET);
         buf_adds(&text, "text");

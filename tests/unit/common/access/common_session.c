@@ -50,6 +50,8 @@ static void load(const char *text)
     load_incomplete(text, NULL);
 }
 
+/* Each test starts with `usual_options`, ann, an anonymous account, root and the sign-in secret 1.
+ */
 static void setup(void)
 {
     static const struct policy_reader reader = {keep_document, free};
@@ -71,6 +73,8 @@ static struct account *open_token(const char *access_key, const char *content)
     return session_open(credentials, access_key, buf_text(&token));
 }
 
+/* Each row differs from the valid token "1 9 ann\n" with ACCESS_KEY. Opening a token does not check
+ * whether it has expired. */
 START_TEST(malformed_tokens_are_refused)
 {
     static const struct {
@@ -134,7 +138,7 @@ static struct session_key issue_to_ann(void)
     ck_assert_ptr_nonnull(ann);
 
     struct session_key key = {.expires_s = NOW_S + LIFETIME_S};
-    ck_assert(!session_issue(ann, NULL, "", &key));
+    ck_assert_int_eq(session_issue(ann, NULL, "", &key), ST_OK);
     account_release(ann);
     return key;
 }
@@ -145,12 +149,14 @@ static struct session_key issue_to_web_identity(const char *description)
     ck_assert_ptr_nonnull(identity);
 
     struct session_key key = {.expires_s = NOW_S + LIFETIME_S};
-    ck_assert(!session_issue(identity, description, "", &key));
+    ck_assert_int_eq(session_issue(identity, description, "", &key), ST_OK);
     account_release(identity);
     return key;
 }
 
-/* Sends a request that has arrived `age_s` before it is checked. */
+/* Sends a request that is checked `after_s` seconds after NOW_S, and has arrived `age_s` seconds
+ * before that. The signer must be known exactly if the request is accepted or its session has
+ * expired. */
 static enum status send_request(const struct session_key *key, unsigned after_s, unsigned age_s,
                                 bool is_native)
 {
@@ -181,8 +187,8 @@ static bool is_accepted_now(const struct session_key *key)
 }
 
 /* Each row issues a session to ann or to `identity`, replaces the accounts if it has `accounts`,
- * and sends a request
- * `after_s` seconds later. With `is_permanent`, it signs with the parent's own access key. */
+ * and sends a request `after_s` seconds later. With `is_permanent`, it signs with the parent's own
+ * access key. */
 START_TEST(a_session_ends_with_its_expiry_or_its_parent)
 {
     static const struct {
@@ -244,6 +250,7 @@ START_TEST(a_session_ends_with_its_expiry_or_its_parent)
 }
 END_TEST
 
+/* Each row replaces `usual_options` or the cluster secret, and says which sessions stay valid. */
 START_TEST(changed_options_end_sessions)
 {
     static const struct {
@@ -342,6 +349,7 @@ START_TEST(long_subjects_that_differ_only_at_the_end_get_different_names)
 }
 END_TEST
 
+/* Each row opens a token while the accounts are `before`, and then replaces them with `after`. */
 START_TEST(a_request_in_progress_notices_a_revocation)
 {
 #define CHILD "app secret download #+iam parent=ann\n"

@@ -43,6 +43,7 @@ static void add_segment(struct buf *stored, struct buf *plain, struct segment se
     struct frames *frames = frames_new(&key, &name, id);
     do {
         size_t len = segment.size < FRAME_TEXT ? segment.size : FRAME_TEXT;
+        /* The text repeats with a prime period, so that neighbouring frames differ. */
         for (size_t i = 0; i < len; i++)
             frame[FRAME_HEAD + i] = (unsigned char)((plain->len + i) % 251);
         buf_add(plain, frame + FRAME_HEAD, len);
@@ -179,7 +180,8 @@ START_TEST(a_frame_is_bound_to_its_object)
         {"an object that ends here", &key, &name, id, FRAME_TEXT, .opens = false},
     };
 
-    SCOPED_BUF stored = BUF_INIT, text = BUF_INIT;
+    SCOPED_BUF stored = BUF_INIT;
+    SCOPED_BUF text = BUF_INIT;
     add_segment(&stored, &text, (struct segment){.part = 0, .size = FRAME_TEXT + 1});
     FOR_EACH (row, rows) {
         struct frames *frames = frames_new(row->key, row->object, row->id);
@@ -194,7 +196,8 @@ END_TEST
 
 START_TEST(no_changed_label_is_valid)
 {
-    SCOPED_BUF lines = BUF_INIT, unused = BUF_INIT;
+    SCOPED_BUF lines = BUF_INIT;
+    SCOPED_BUF unused = BUF_INIT;
     struct cipher_label label;
 
     const bool is_upload = true;
@@ -304,6 +307,7 @@ struct unsized {
     struct segment_cursor first;
 };
 
+/* The parts have odd numbers, and the size of one to four frames, give or take a byte. */
 static struct unsized random_unsized(void)
 {
     enum { COUNT = 12 };
@@ -384,7 +388,8 @@ END_TEST
 START_TEST(the_cache_keeps_objects_apart)
 {
     struct unsized object = random_unsized();
-    const size_t stored = object.stored.len, last = object.plain.len - 1;
+    const size_t stored = object.stored.len;
+    const size_t last = object.plain.len - 1;
     const struct {
         const char *name;
         struct layout_id id;

@@ -19,14 +19,15 @@ START_TEST(a_download_is_named_after_the_key_in_the_replicas_path)
         const char *name, *path;
         const char *encoded; /* NULL if the download gets no name. */
     } rows[] = {
-        {"a version", "/sv00/aa/bb/L2RvY3MvcmVwb3J0Lnhsc3g=.17v", "report.xlsx"},
+        {"a version of /docs/report.xlsx", "/sv00/aa/bb/L2RvY3MvcmVwb3J0Lnhsc3g=.17v",
+         "report.xlsx"},
         {"escaped padding", "/aa/bb/L2E%3D", "a"},
         {"a volume with a path", "/Larder/aa/bb/L2E=", "a"},
         {"a line break and a quote", "/aa/bb/Lw0KIg==", "%0d%0a%22"},
         {"UTF-8", "/aa/bb/L8Ok", "%c3%a4"},
-        {"Latin-1", "/aa/bb/L+Rh", "_a"},
-        {"a folder", "/aa/bb/L2Ev", NULL},
-        {"no leading slash", "/aa/bb/LmFi", NULL},
+        {"Latin-1, whose byte E4 is replaced", "/aa/bb/L+Rh", "_a"},
+        {"the folder /a/", "/aa/bb/L2Ev", NULL},
+        {"the key .ab without a leading slash", "/aa/bb/LmFi", NULL},
         {"another file", "/aa/bb/LICENSE", NULL},
         {"a bad escape", "/aa/bb/L2E%3", NULL},
         {"no name", "/aa/bb/", NULL},

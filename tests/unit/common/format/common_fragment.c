@@ -108,8 +108,9 @@ static void check_name(const struct key *key, uint64_t generation, enum naming n
     uint64_t parsed_generation;
     enum naming parsed_naming;
     struct label parsed_label;
-    ck_assert(!name_parse(path.data, path.len, &parsed_key, &parsed_generation, &parsed_naming,
-                          &parsed_label));
+    ck_assert_int_eq(name_parse(path.data, path.len, &parsed_key, &parsed_generation,
+                                &parsed_naming, &parsed_label),
+                     ST_OK);
     ck_assert_str_eq(parsed_key.bytes, key->bytes);
     ck_assert(label_equal(label, parsed_label));
     const struct record record = {.generation = generation, .naming = naming};
@@ -122,7 +123,7 @@ START_TEST(keys_of_every_length_have_names)
     struct key key;
     for (size_t len = 2; len <= KEY_MAX; len++) {
         bytes[len - 1] = "a?\377"[random_below(3)];
-        ck_assert(!key_from_bytes(&key, bytes, len));
+        ck_assert_int_eq(key_from_bytes(&key, bytes, len), ST_OK);
         check_name(&key, 0, NAMING_MKV);
         check_name(&key, 1798605276241, NAMING_LARDER);
         check_name(&key, UINT64_MAX, NAMING_VERSION);
@@ -252,7 +253,7 @@ START_TEST(a_record_accepts_no_more_files_than_it_can_store)
 {
     struct record record = {0};
     for (size_t i = 0; i < RECORD_REPLICAS_MAX; i++)
-        ck_assert(!record_add_file(&record, replica_at("a:1")));
+        ck_assert_int_eq(record_add_file(&record, replica_at("a:1")), ST_OK);
     ck_assert_int_eq(record_add_file(&record, replica_at("a:1")), ST_TOO_LARGE);
     ck_assert_uint_eq(record.location_count, RECORD_REPLICAS_MAX);
     record_free(&record);

@@ -190,7 +190,8 @@ static struct buf *set_numbered_key(struct buf *key, unsigned number)
 /* Reports a range twice, which makes it a gap. `weight` is its cost in slow steps. */
 static void learn_gap(struct ldb_gaps *gaps, unsigned first, unsigned end, uint64_t weight)
 {
-    struct buf from = BUF_INIT, to = BUF_INIT;
+    struct buf from = BUF_INIT;
+    struct buf to = BUF_INIT;
     set_numbered_key(&from, first);
     set_numbered_key(&to, end);
     for (int i = 0; i < 2; i++)
@@ -201,7 +202,8 @@ static void learn_gap(struct ldb_gaps *gaps, unsigned first, unsigned end, uint6
 
 static bool is_skipped(struct ldb_gaps *gaps, unsigned number)
 {
-    struct buf key = BUF_INIT, next = BUF_INIT;
+    struct buf key = BUF_INIT;
+    struct buf next = BUF_INIT;
     bool skipped =
         ldb_gaps_skip(gaps, ldb_gaps_horizon(gaps), set_numbered_key(&key, number), &next);
     buf_free(&key);

@@ -20,7 +20,10 @@ static void random_text(struct buf *out, unsigned *seed, size_t characters)
 START_TEST(random_tags_are_found_and_sorted)
 {
     unsigned seed = 25;
-    struct buf key = BUF_INIT, value = BUF_INIT, tags = BUF_INIT, lines = BUF_INIT;
+    struct buf key = BUF_INIT;
+    struct buf value = BUF_INIT;
+    struct buf tags = BUF_INIT;
+    struct buf lines = BUF_INIT;
 
     for (size_t round = 0; round < 50; round++) {
         buf_clear(&tags);
@@ -30,8 +33,10 @@ START_TEST(random_tags_are_found_and_sorted)
             random_text(&value, &seed, (size_t)rand_r(&seed) % (TAG_VALUE_MAX + 1));
             ck_assert_ptr_null(tags_add(&tags, key.data, buf_text(&value), TAGS_PER_OBJECT));
 
-            /* A key cannot be repeated. */
+            /* A key cannot be repeated, even if the limit allows another tag. */
             ck_assert_ptr_nonnull(tags_add(&tags, key.data, "again", TAGS_PER_OBJECT + 1));
+
+            /* The tag is found in the stored header, and only with its own value. */
             buf_clear(&lines);
             properties_replace(&lines, "", PROPERTY_TAGS, tags.data);
             ck_assert(tags_count(lines.data) == count);
@@ -43,9 +48,13 @@ START_TEST(random_tags_are_found_and_sorted)
         ck_assert_ptr_nonnull(tags_add(&tags, "eleventh", "", TAGS_PER_OBJECT));
 
         /* The tags are sorted by key. */
-        struct tag tag, previous = {"", ""};
-        for (size_t at = 0; tags_next(tags.data, tags.len, &at, &tag); previous = tag)
-            ck_assert(strcmp(previous.key, tag.key) < 0);
+        struct tag previous = {"", ""};
+        struct tag tag;
+        size_t offset = 0;
+        while (tags_next(tags.data, tags.len, &offset, &tag)) {
+            ck_assert_str_lt(previous.key, tag.key);
+            previous = tag;
+        }
     }
 
     buf_free(&key);

@@ -264,9 +264,12 @@ START_TEST(a_history_follows_its_object)
     struct shard_map *map = map_while_shard_4_leaves(1);
     char *taken = shard_map_find(map, 4)->taken;
     struct key key = key_that_moves_from_shard_4_to_1(map);
-    struct key newer, older;
-    ck_assert_int_eq(version_key(&newer, &key, (struct version_id){VERSION_MARKER, 9}), ST_OK);
-    ck_assert_int_eq(version_key(&older, &key, (struct version_id){VERSION_OBJECT, 8}), ST_OK);
+    struct key newer;
+    const struct version_id newer_id = {VERSION_MARKER, .generation = 9};
+    ck_assert_int_eq(version_key(&newer, &key, newer_id), ST_OK);
+    struct key older;
+    const struct version_id older_id = {VERSION_OBJECT, .generation = 8};
+    ck_assert_int_eq(version_key(&older, &key, older_id), ST_OK);
 
     /* Shard 1 has taken only the keys before the object. */
     set_position(taken, key.bytes);
@@ -280,7 +283,8 @@ START_TEST(a_history_follows_its_object)
     ck_assert(shard_map_awaits_history(map, &key));
     ck_assert(!shard_map_awaits_history(map, &newer));
 
-    /* It has now taken the complete history. */ shard_position_after(taken, key.bytes, key.len);
+    /* It has now taken the complete history. */
+    shard_position_after(taken, key.bytes, key.len);
     ck_assert_uint_eq(shard_map_owner(map, older.bytes, older.len), 1);
     ck_assert(!shard_map_awaits_history(map, &key));
     free(map);

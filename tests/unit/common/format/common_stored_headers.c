@@ -12,7 +12,7 @@
 #include "common/format/objects/meta.h"
 #include "tests/unit/rows.h"
 
-START_TEST(added_lines_are_read_back)
+START_TEST(added_lines_are_read_back_in_order_without_the_empty_headers)
 {
     struct buf lines = BUF_INIT;
     const char *name, *value;
@@ -119,7 +119,7 @@ END_TEST
 
 int main(void)
 {
-    const TTest *const tests[] = {added_lines_are_read_back,
+    const TTest *const tests[] = {added_lines_are_read_back_in_order_without_the_empty_headers,
                                   the_size_limit_applies_to_all_lines_together,
                                   an_unknown_header_is_ignored_but_empty_user_metadata_is_stored,
                                   the_number_of_lines_is_limited,

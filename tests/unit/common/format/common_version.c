@@ -67,8 +67,9 @@ static void check_name(const struct key *key, uint64_t generation, enum naming n
     struct key parsed;
     uint64_t parsed_generation;
     enum naming parsed_naming;
-    ck_assert(!name_parse(path, strlen(path), &parsed, &parsed_generation, &parsed_naming,
-                          &REPLICA_LABEL));
+    ck_assert_int_eq(
+        name_parse(path, strlen(path), &parsed, &parsed_generation, &parsed_naming, &REPLICA_LABEL),
+        ST_OK);
     ck_assert_str_eq(parsed.bytes, owner->bytes);
     ck_assert_uint_eq(parsed_generation, generation);
     ck_assert_int_eq(parsed_naming, naming);
