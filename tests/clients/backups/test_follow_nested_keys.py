@@ -1,7 +1,8 @@
 """`larder follow` handles keys of which one is also the folder of another.
 
-The rclone remote store: is `self.source`, and copy: is `self.target`. put() writes to the source's bucket
-photos. The follower's *stamp* is a file whose time says up to when the copy has every change.
+The rclone remote store: is `self.source`, which has the bucket photos, and copy: is `self.target`. The
+follower copies the changes that it sees in *batches*, and finds any others by a *comparison* of both stores.
+Its *stamp* is a file whose time says up to when the copy has every change.
 """
 import time
 
@@ -11,45 +12,52 @@ NESTED = ["users/1", "users/1-a", "users/1/thumb", "users/1/thumb/a/small", "use
 
 
 class NestedKeyTest(FollowCase):
-    def start_copy(self, target):
-        """Starts both stores, and returns a follower. A `target` of None stands for a local directory."""
+    def setUp(self):
         self.start_stores()
-        self.put("first")
-        follower = self.follow("store:", target or f"{self.home}/copy")
-        follower.wait_for_stamp()
-        return follower
+        self.put_photo("first")  # The follower refuses an empty source.
 
-    def delete(self, name):
-        self.expect(self.s3.delete("/photos/" + name), 204)
+    def assert_batch_is_copied(self, follower, change):
+        """Calls change() for each nested key. The pause lets the changes pile up for a batch."""
+        with follower.paused():
+            for name in NESTED:
+                change(name)
+        self.assert_copy_catches_up(follower)
 
-    def test_both_batches_and_comparisons_copy_nested_keys(self):
-        follower = self.start_copy("copy:")
-        # The keys are created, overwritten, deleted and created again. The pause lets the changes pile up for
-        # a batch, and the follower needs no full comparison after the one at its start.
-        for change in self.put, self.put, self.delete, self.put:
-            with follower.paused():
-                for name in NESTED:
-                    change(name)
-            self.expect_equal(follower)
-        self.assertEqual(follower.comparisons(), 1)
+    def test_batches_create_overwrite_and_delete_nested_keys(self):
+        follower = self.follow_until_complete("store:", "copy:")
+
+        self.assert_batch_is_copied(follower, self.put_photo)
+        self.assert_batch_is_copied(follower, self.put_photo)  # This overwrites them.
+        self.assert_batch_is_copied(follower, self.delete_photo)
+        self.assert_batch_is_copied(follower, self.put_photo)
+
+        # Only the start has needed a comparison.
+        self.assertEqual(follower.comparison_count(), 1)
         follower.stop()
 
-        # A new follower finds these deletions by comparing both stores.
+    def test_a_comparison_deletes_nested_keys(self):
+        follower = self.follow_until_complete("store:", "copy:")
+        self.assert_batch_is_copied(follower, self.put_photo)
+        follower.stop()
+
         for name in NESTED:
-            self.delete(name)
-        follower = self.follow("store:", "copy:")
-        self.expect_equal(follower)
+            self.delete_photo(name)
+        follower = self.start_follower("store:", "copy:")
+
+        self.assert_copy_catches_up(follower)
         follower.stop()
 
     def test_a_directory_cannot_hold_both_so_the_stamp_ages(self):
-        follower = self.start_copy(None)
+        follower = self.follow_until_complete("store:", f"{self.home}/copy")
         with follower.paused():
-            self.put("users/1")
-            self.put("users/1/thumb")
+            self.put_photo("users/1")
+            self.put_photo("users/1/thumb")
         follower.wait("one of the two is copied", (self.home / "copy/photos/users/1").exists)
+
         moment = time.time()
-        self.put("last")
-        follower.wait("the command decides",
-                      lambda: follower.stamped() >= moment or "comparison_failed" in follower.log())
-        self.assertLess(follower.stamped(), moment, follower.log())
+        self.put_photo("last")
+        follower.wait("the follower stamps or fails",
+                      lambda: follower.stamp_time() >= moment or "comparison_failed" in follower.log())
+
+        self.assertLess(follower.stamp_time(), moment, follower.log())
         follower.stop()

@@ -3,208 +3,244 @@
 The source may have returned to a snapshot, so the follower neither overwrites nor deletes the copies of
 those keys. The tests call this state "the doubt".
 
-The rclone remote store: is `self.source`, and copy: is `self.target`. put() writes to the source's bucket
-photos. The follower's *stamp* is a file whose time says up to when the copy has every change. During the
-doubt, each comparison of the two stores logs "comparison_failed". The event "compared" means that the doubt
-has ended. The name "d\\t" is *encoded*: rclone spells it differently, so only a comparison can copy it.
+The rclone remote store: is `self.source`, which has the bucket photos, and copy: is `self.target`. The
+follower's *stamp* is a file whose time says up to when the copy has every change. During the doubt, each
+comparison of the two stores logs "comparison_failed". The event "compared" means that the doubt has ended.
 """
 import json
-import os
-import shutil
 
 from following import FollowCase
 from s3 import endpoint_of
+
+# rclone spells this name differently, so only a comparison can copy it.
+ENCODED_NAME = "d\t"
+
+# While ~/hold exists, this rclone does not list the target, and creates ~/held to say so.
+HOLDING_RCLONE = """
+    if [[ "$*" = *lsf*" copy:" ]]; then
+        while [ -e ~/hold ]; do
+            touch ~/held
+            sleep 0.1
+        done
+    fi
+    exec $rclone "$@"
+    """
 
 
 class RebootTest(FollowCase):
     def setUp(self):
         """Causes the doubt, with "gone" and "newer" as the two keys that differ, as after a rollback."""
         self.start_stores()
-        for name in "gone", "newer", "a", "b", "c", "d\t":
-            self.put(name, b"first")
-        follower = self.follow("store:", "copy:")
-        follower.wait_for_stamp()
-        follower.stop()
-        # This file is the follower's record of the source. Another boot ID in it simulates the reboot.
-        (self.state,) = (self.home / ".local/state/larder").iterdir()
-        self.state.write_text(json.dumps({**json.loads(self.state.read_text()), "boot": "earlier"}))
-        self.delete("gone")
-        self.put("newer", b"rolled back")
+        for name in "gone", "newer", "a", "b", "c", ENCODED_NAME:
+            self.put_photo(name, b"first")
+        self.follow_until_complete("store:", "copy:").stop()
+
+        self.simulate_reboot()
+        self.delete_photo("gone")
+        self.put_photo("newer", b"rolled back")
         self.source.master.kill()
         self.source.start_master()
-
-    def delete(self, name):
-        self.expect(self.s3.delete("/photos/" + name), 204)
 
     def copies(self):
         return self.contents(self.target, "/photos/")
 
-    def start_follower(self, **variables):
+    def start_doubting_follower(self, **variables):
         """Returns a follower whose first comparison has failed because of the doubt."""
-        follower = self.follow("store:", "copy:", **variables)
+        follower = self.start_follower("store:", "copy:", **variables)
         follower.wait_for_log("event=comparison_failed")
         return follower
 
     def await_comparison(self, follower):
         """Waits for the end of a comparison that begins after this call, or of the doubt."""
-        begun = follower.comparisons()
-        follower.wait("another comparison ends", lambda: "event=compared" in follower.log() or
-                      follower.log().count("event=comparison_failed") > begun)
+        begun = follower.comparison_count()
 
-    def holding_path(self):
-        """Returns a PATH whose rclone does not list the target while the file "hold" exists."""
-        script = self.home / "bin/rclone"
-        script.parent.mkdir()
-        script.write_text('#!/bin/sh\ncase "$*" in *lsf*" copy:")\n'
-                          '    while [ -e ~/hold ]; do touch ~/held; sleep 0.1; done\nesac\n'
-                          f'exec {shutil.which("rclone")} "$@"\n')
-        script.chmod(0o755)
-        return f"{script.parent}:{os.environ['PATH']}"
+        def has_ended():
+            log = follower.log()
+            return "event=compared" in log or log.count("event=comparison_failed") > begun
 
-    def delete_after_the_listing(self, follower, name):
-        """Deletes the object while the rclone of holding_path() waits, and then lets that rclone continue."""
+        follower.wait("another comparison ends", has_ended)
+
+    def delete_during_held_comparison(self, follower, name):
+        """Deletes the object while HOLDING_RCLONE waits, and then lets that rclone continue."""
         follower.wait("the source is listed", (self.home / "held").exists)
-        self.delete(name)
+        self.delete_photo(name)
         (self.home / "hold").unlink()
 
-    def expect_copies(self, follower, expected):
-        """Checks the copies, and that there is no stamp. It first writes two marks and waits for them,
-        because changes are copied in order."""
-        for value in b"1", b"2":
-            name = f"mark/{len(self.copies())}"
-            self.put(name, value)
-            follower.wait("the mark is copied", lambda name=name: name in self.copies())
-        self.assertEqual({name: value for name, value in self.copies().items() if "/" not in name},
-                         expected, follower.log())
-        self.assertFalse(follower.stamped())
+    def leave_only_newer_withheld(self):
+        self.expect(endpoint_of(self.target.master).delete("/photos/gone"), 204)
 
-    def test_other_keys_are_followed(self):
-        follower = self.start_follower()
-        expected = {**self.copies(), "a": b"second"}
+    def rewrite_withheld_keys(self):
+        self.put_photo("gone", b"second")
+        self.put_photo("newer", b"second")
 
-        for name in "a", "gone", "newer":
-            self.put(name, b"second")
-        self.delete("b")
-        self.put("kept")  # While the doubt lasts, a new object can be deleted again.
-        follower.wait("the new object is copied", lambda: "kept" in self.copies())
-        self.delete("kept")
-        self.delete("gone")
-        del expected["b"]
-
-        # The copy follows the changes, except to the two keys that are withheld.
-        self.await_comparison(follower)
-        self.expect_copies(follower, expected)
-        self.assertEqual((expected["gone"], expected["newer"]), (b"first", b"first"))
-        follower.stop()
-
-    def expect_kept(self, follower, name):
-        """Checks that the doubt outlasts a comparison, and that the copy is unchanged. Stops the follower."""
-        self.await_comparison(follower)
-        self.assertNotIn("event=compared", follower.log())
-        self.assertEqual(self.copies().get(name), b"first", follower.log())
-        follower.stop()
-
-    def test_rewriting_every_withheld_key_ends_no_doubt(self):
-        follower = self.start_follower()
-        for name in "gone", "newer":
-            self.put(name, b"second")
-        self.expect_kept(follower, "newer")
-
-    def rewrite_and_restart(self):
-        self.start_follower().kill()
-        for name in "gone", "newer":
-            self.put(name, b"second")
-        follower = self.follow("store:", "copy:")
-        self.expect_kept(follower, "newer")
-        return follower
-
-    def restore(self, follower):
-        """Copies the two withheld keys back to the source."""
+    def restore_withheld_keys_from_the_copy(self, follower):
         follower.run_rclone("copy", "--metadata", "--ignore-times", "--include", "{gone,newer}",
                             "copy:photos", "store:photos")
 
-    def test_the_doubt_survives_a_restart(self):
-        self.restore(self.rewrite_and_restart())
-        follower = self.follow("store:", "copy:")
-        self.expect_equal(follower)
+    def assert_withheld_copies_are_unchanged(self):
+        self.assertEqual(self.copies()["gone"], b"first")
+        self.assertEqual(self.copies()["newer"], b"first")
+
+    def assert_copies_without_stamp(self, follower, expected):
+        """It first writes two marks and waits for them, because changes are copied in order."""
+        for value in b"1", b"2":
+            mark = f"mark/{len(self.copies())}"
+            self.put_photo(mark, value)
+            follower.wait("the mark is copied", lambda mark=mark: mark in self.copies())
+
+        copies = {name: value for name, value in self.copies().items() if not name.startswith("mark/")}
+        self.assertEqual(copies, expected, follower.log())
+        self.assertFalse(follower.stamp_time())
+
+    def assert_doubt_outlasts_a_comparison(self, follower, kept):
+        """Also checks that the copy of the key `kept` is unchanged."""
+        self.await_comparison(follower)
+        self.assertNotIn("event=compared", follower.log())
+        self.assertEqual(self.copies().get(kept), b"first", follower.log())
+
+    def test_other_keys_are_followed(self):
+        follower = self.start_doubting_follower()
+
+        self.put_photo("a", b"second")
+        self.rewrite_withheld_keys()
+        self.delete_photo("b")
+        self.put_photo("brief")  # While the doubt lasts, a new object can be deleted again.
+        follower.wait("the new object is copied", lambda: "brief" in self.copies())
+        self.delete_photo("brief")
+        self.delete_photo("gone")
+
+        # The copy follows the changes, except to the two keys that are withheld.
+        self.await_comparison(follower)
+        self.assert_copies_without_stamp(
+            follower, {"gone": b"first", "newer": b"first", "a": b"second", "c": b"first",
+                       ENCODED_NAME: b"first"})
         follower.stop()
-        self.assertEqual((self.copies()["gone"], self.copies()["newer"]), (b"first", b"first"))
-        self.assertNotIn("withholding", json.loads(self.state.read_text()))
+
+    def test_rewriting_every_withheld_key_ends_no_doubt(self):
+        follower = self.start_doubting_follower()
+
+        self.rewrite_withheld_keys()
+
+        self.assert_doubt_outlasts_a_comparison(follower, kept="newer")
+        follower.stop()
+
+    def test_the_doubt_survives_a_restart(self):
+        self.start_doubting_follower().kill()
+        self.rewrite_withheld_keys()
+
+        follower = self.start_follower("store:", "copy:")
+        self.assert_doubt_outlasts_a_comparison(follower, kept="newer")
+        follower.stop()
+
+        # Restoring the keys ends the doubt, in the follower's saved record too.
+        self.restore_withheld_keys_from_the_copy(follower)
+        follower = self.start_follower("store:", "copy:")
+        self.assert_copy_catches_up(follower)
+        follower.stop()
+        self.assert_withheld_copies_are_unchanged()
+        self.assertNotIn("withholding", json.loads(self.history_file().read_text()))
 
     def test_the_doubt_of_a_first_run_survives_a_restart(self):
-        self.state.unlink()
-        self.rewrite_and_restart()
-        follower = self.follow("--allow-deletions", "1", "store:", "copy:")
-        self.expect_equal(follower)
+        self.history_file().unlink()
+        self.start_doubting_follower().kill()
+        self.rewrite_withheld_keys()
+
+        follower = self.start_follower("store:", "copy:")
+        self.assert_doubt_outlasts_a_comparison(follower, kept="newer")
         follower.stop()
 
-    def test_the_last_withheld_key_is_deleted_just_after_a_restart(self):
-        self.start_follower().stop()
-        # Without the copy of "gone", only "newer" is withheld.
-        self.expect(endpoint_of(self.target.master).delete("/photos/gone"), 204)
+        # Permission ends the doubt.
+        follower = self.start_follower("--allow-deletions", "1", "store:", "copy:")
+        self.assert_copy_catches_up(follower)
+        follower.stop()
+
+    def test_deleting_the_last_withheld_key_just_after_a_restart_ends_no_doubt(self):
+        self.start_doubting_follower().stop()
+        self.leave_only_newer_withheld()
         (self.home / "hold").touch()
-        follower = self.follow("store:", "copy:", PATH=self.holding_path())
-        self.delete_after_the_listing(follower, "newer")
-        self.expect_kept(follower, "newer")
+
+        follower = self.start_follower("store:", "copy:", PATH=self.path_with_rclone_script(HOLDING_RCLONE))
+        self.delete_during_held_comparison(follower, "newer")
+
+        self.assert_doubt_outlasts_a_comparison(follower, kept="newer")
+        follower.stop()
 
     def test_restoring_the_withheld_keys_ends_the_doubt(self):
-        follower = self.start_follower()
-        self.restore(follower)
-        self.expect_equal(follower)
-        self.assertEqual((self.copies()["gone"], self.copies()["newer"]), (b"first", b"first"))
+        follower = self.start_doubting_follower()
+
+        self.restore_withheld_keys_from_the_copy(follower)
+
+        self.assert_copy_catches_up(follower)
+        self.assert_withheld_copies_are_unchanged()
         follower.stop()
 
     def test_deleting_every_withheld_key_ends_no_doubt(self):
-        follower = self.start_follower()
-        self.put("gone", b"second")
-        for name in "gone", "newer":
-            self.delete(name)
-        self.expect_kept(follower, "gone")
+        follower = self.start_doubting_follower()
 
-    def test_the_last_withheld_key_is_deleted_during_a_comparison(self):
-        follower = self.start_follower(PATH=self.holding_path())
-        # Without the copy of "gone", only "newer" is withheld.
-        self.expect(endpoint_of(self.target.master).delete("/photos/gone"), 204)
+        self.put_photo("gone", b"second")  # The source must have the key before it can report a deletion.
+        self.delete_photo("gone")
+        self.delete_photo("newer")
+
+        self.assert_doubt_outlasts_a_comparison(follower, kept="gone")
+        follower.stop()
+
+    def test_deleting_the_last_withheld_key_during_a_comparison_ends_no_doubt(self):
+        follower = self.start_doubting_follower(PATH=self.path_with_rclone_script(HOLDING_RCLONE))
+        self.leave_only_newer_withheld()
         (self.home / "hold").touch()
-        self.delete_after_the_listing(follower, "newer")
-        self.expect_kept(follower, "newer")
 
-    def test_an_encoded_name_is_deleted_during_the_first_comparison(self):
-        self.put("d\t", b"rolled back")
+        self.delete_during_held_comparison(follower, "newer")
+
+        self.assert_doubt_outlasts_a_comparison(follower, kept="newer")
+        follower.stop()
+
+    def test_an_encoded_name_that_is_deleted_during_the_first_comparison_keeps_its_copy(self):
+        self.put_photo(ENCODED_NAME, b"rolled back")
         (self.home / "hold").touch()
-        follower = self.follow("store:", "copy:", PATH=self.holding_path())
-        self.delete_after_the_listing(follower, "d\t")
-        self.expect_kept(follower, "d\t")
 
-    def test_a_restart_and_changes_that_only_a_comparison_makes(self):
-        self.start_follower().stop()
-        follower = self.start_follower()
-        self.put("d\t", b"second")
-        follower.wait("a comparison overwrites", lambda: self.copies()["d\t"] == b"second")
-        self.delete("d\t")
-        follower.wait("a comparison deletes", lambda: "d\t" not in self.copies())
+        follower = self.start_follower("store:", "copy:", PATH=self.path_with_rclone_script(HOLDING_RCLONE))
+        self.delete_during_held_comparison(follower, ENCODED_NAME)
+
+        self.assert_doubt_outlasts_a_comparison(follower, kept=ENCODED_NAME)
+        follower.stop()
+
+    def test_after_a_restart_comparisons_still_change_a_key_that_is_not_withheld(self):
+        self.start_doubting_follower().stop()
+        follower = self.start_doubting_follower()
+
+        self.put_photo(ENCODED_NAME, b"second")
+        follower.wait("a comparison overwrites", lambda: self.copies()[ENCODED_NAME] == b"second")
+        self.delete_photo(ENCODED_NAME)
+        follower.wait("a comparison deletes", lambda: ENCODED_NAME not in self.copies())
         self.assertEqual(self.copies(), dict.fromkeys(("gone", "newer", "a", "b", "c"), b"first"))
         follower.stop()
 
-        follower = self.follow("--allow-deletions", "1", "store:", "copy:")
-        self.expect_equal(follower)
+        # Permission ends the doubt.
+        follower = self.start_follower("--allow-deletions", "1", "store:", "copy:")
+        self.assert_copy_catches_up(follower)
         follower.stop()
 
-    def expect_only_additions(self, follower):
+    def assert_every_key_is_withheld(self, follower):
         """Checks that even keys that did not differ are now neither overwritten nor deleted."""
         before = self.copies()
-        self.put("a", b"second")
-        self.delete("b")
-        self.expect_copies(follower, before)
-        follower.stop()
+        self.put_photo("a", b"second")
+        self.delete_photo("b")
+        self.assert_copies_without_stamp(follower, before)
 
     def test_a_break_ends_all_deletions(self):
         """--adopt updates the index from the disks, so the follower treats the source as restored."""
-        follower = self.start_follower()
+        follower = self.start_doubting_follower()
+
         self.source.run_larder("verify", "--repair", "--adopt")
-        self.expect_only_additions(follower)
+
+        self.assert_every_key_is_withheld(follower)
+        follower.stop()
 
     def test_a_first_run_erases_nothing(self):
         """Without its record of the source, the follower withholds every key."""
-        self.state.unlink()
-        self.expect_only_additions(self.start_follower())
+        self.history_file().unlink()
+
+        follower = self.start_doubting_follower()
+
+        self.assert_every_key_is_withheld(follower)
+        follower.stop()
