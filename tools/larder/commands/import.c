@@ -270,6 +270,16 @@ static bool import_buckets(struct import_job *job, const struct xml *own, char *
     return true;
 }
 
+static bool import_and_report(struct import_job *job, char *const *buckets, int count)
+{
+    const char *advice =
+        "If larder's S3 endpoint has another address from here, name it with --endpoint";
+    SCOPED_XML *own = list_buckets(&job->larder, advice);
+    if (!own || !import_buckets(job, own, buckets, count))
+        return false;
+    return import_report(job->import);
+}
+
 static bool import_objects(struct import *import, const struct endpoint *source,
                            const struct endpoint *larder, char *const *buckets, int count)
 {
@@ -277,17 +287,8 @@ static bool import_objects(struct import *import, const struct endpoint *source,
     bool ok = remote_open(&job.source, source) && remote_open(&job.larder, larder);
     if (!ok)
         output_error("could not start the import: %s", status_text(ST_NO_MEMORY));
-
-    const char *advice =
-        "If larder's S3 endpoint has another address from here, name it with --endpoint";
-    SCOPED_XML *own = NULL;
-    if (ok)
-        own = list_buckets(&job.larder, advice);
-    ok = own != NULL;
-    if (ok)
-        ok = import_buckets(&job, own, buckets, count);
-    if (ok)
-        ok = import_report(import);
+    else
+        ok = import_and_report(&job, buckets, count);
 
     buf_free(&job.settings);
     buf_free(&import->buckets);

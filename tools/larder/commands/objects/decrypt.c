@@ -214,6 +214,20 @@ static bool open_output(struct decrypt *job, char *const *args, int count)
     return true;
 }
 
+/* The caller closes the input and the output, even after a failure. */
+static bool decrypt_files(struct decrypt *job, char *const *args, int count)
+{
+    if (!ciphertext_open(&job->input, args + 1, count - 1))
+        return false;
+    if (!begin(job))
+        return false;
+    if (!open_output(job, args, count))
+        return false;
+    if (!copy_frames(job))
+        return false;
+    return destination_finish(&job->output);
+}
+
 static int decrypt(void *arg, char *const *args, int count)
 {
     struct decrypt *job = arg;
@@ -226,15 +240,7 @@ static int decrypt(void *arg, char *const *args, int count)
         return EXIT_TROUBLE;
 
     interrupt_watch();
-    bool ok = ciphertext_open(&job->input, args + 1, count - 1);
-    if (ok)
-        ok = begin(job);
-    if (ok)
-        ok = open_output(job, args, count);
-    if (ok)
-        ok = copy_frames(job);
-    if (ok)
-        ok = destination_finish(&job->output);
+    bool ok = decrypt_files(job, args, count);
 
     if (ok && !job->has_label && job->head.part)
         output_error("completeness is unverified, because only the label shows whether whole parts "
