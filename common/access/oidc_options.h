@@ -32,46 +32,55 @@ struct oidc_options {
     char id[sizeof "0123456789abcdef"];
 };
 
-/* The rows of an option table, for the struct `to`. */
+/* Lists the options, with their targets in the struct `to`. The macro ROW makes a row of the
+ * caller's table, and HELP joins a help text and a default. */
 /* clang-format off */
-#define OIDC_OPTION_SPECS(to)                                                                      \
-    {"oidc-issuer", 0, OPTION_TEXT, &(to).issuer, 0, 0, NULL, "URL",                               \
-     "OpenID Connect issuer for single sign-on; see larder-sso(7) (default: none)"},               \
-    {"oidc-client-id", 0, OPTION_TEXT, &(to).client_id, 0, 0, NULL, "ID",                          \
-     "the console's client ID, which is also accepted as a token's audience"},                     \
-    {"oidc-client-secret-file", 0, OPTION_TEXT, &(to).client_secret_file, 0, 0, NULL, "FILE",      \
-     "file with the client secret (default: the client is public)"},                               \
-    {"oidc-audience", 0, OPTION_LIST, &(to).audiences, 0, 0, NULL, "AUDIENCE,...",                 \
-     "further audiences to accept in the tokens of workloads"},                                    \
-    {"oidc-party", 0, OPTION_LIST, &(to).parties, 0, 0, NULL, "CLIENT,...",                        \
-     "accept the tokens of workloads that were issued to this client ('azp'), whatever their "     \
-     "audience"},                                                                                  \
-    {"oidc-ca", 0, OPTION_TEXT, &(to).ca, 0, 0, NULL, "FILE",                                      \
-     "CA certificates to trust for the issuer (default: the system's and the store's)"},           \
-    {"oidc-claim", 0, OPTION_TEXT, &(to).claim, 0, 0, NULL, "NAME",                                \
-     "claim whose values name policies (default: groups)"},                                        \
-    {"oidc-policies", 0, OPTION_LIST, &(to).policies, 0, 0, NULL, "POLICY,...",                    \
-     "policies that the claim may name; '*' allows all (default: none)"},                          \
-    {"oidc-subject", 0, OPTION_LIST, &(to).subjects, 0, 0, NULL, "SUBJECT=POLICY,...",             \
-     "give a policy to the tokens with exactly this subject"},                                     \
-    {"oidc-role-policies", 0, OPTION_LIST, &(to).role_policies, 0, 0, NULL, "POLICY,...",          \
-     "give these policies to everyone who has a token for the client ID (default: none)"},         \
-    {"oidc-admin", 0, OPTION_TEXT, &(to).admin, 0, 0, NULL, "VALUE",                               \
-     "claim value that gives the admin permission in the console (default: none)"},                \
-    {"oidc-extra-issuer", 0, OPTION_LIST, &(to).extra_issuers, 0, 0, NULL, "ISSUER",        \
-     "a further issuer for workloads: its URL, then words such as audience=A and "                 \
-     "subject=SUBJECT=POLICY"},                                                                    \
-    {"oidc-insecure-http", 0, OPTION_FLAG, &(to).insecure_http, 0, 0, NULL, NULL,                  \
-     "allow an http:// issuer beyond loopback; anyone who can alter that traffic can then sign "   \
-     "in as anyone"},                                                                              \
-    {"oidc-other-address", 0, OPTION_FLAG, &(to).other_address, 0, 0, NULL, NULL,                  \
-     "let the issuer name itself by another address than the one at which larder reaches it"},     \
-    {"oidc-redirect-uri", 0, OPTION_TEXT, &(to).redirect_uri, 0, 0, NULL, "URI",                   \
-     "the console's redirect URI, as a URL or a path (default: " OIDC_CALLBACK ")"},               \
-    {"oidc-scopes", 0, OPTION_LIST, &(to).scopes, 0, 0, NULL, "SCOPE,...",                         \
-     "scopes that the console requests (default: profile, email, and the claim's name if the "     \
-     "issuer offers it)"}
+#define OIDC_OPTIONS(ROW, HELP, to)                                                                \
+    ROW("oidc-issuer", OPTION_TEXT, &(to).issuer, "URL",                                           \
+        HELP("OpenID Connect issuer for single sign-on; see larder-sso(7)", "none")),              \
+    ROW("oidc-client-id", OPTION_TEXT, &(to).client_id, "ID",                                      \
+        "the console's client ID, which is also accepted as a token's audience"),                  \
+    ROW("oidc-client-secret-file", OPTION_TEXT, &(to).client_secret_file, "FILE",                  \
+        HELP("file with the client secret", "the client is public")),                              \
+    ROW("oidc-audience", OPTION_LIST, &(to).audiences, "AUDIENCE,...",                             \
+        "further audiences to accept in the tokens of workloads"),                                 \
+    ROW("oidc-party", OPTION_LIST, &(to).parties, "CLIENT,...",                                    \
+        "accept the tokens of workloads that were issued to this client ('azp'), whatever their"   \
+        " audience"),                                                                              \
+    ROW("oidc-ca", OPTION_TEXT, &(to).ca, "FILE",                                                  \
+        HELP("CA certificates to trust for the issuer", "the system's and the store's")),          \
+    ROW("oidc-claim", OPTION_TEXT, &(to).claim, "NAME",                                            \
+        HELP("claim whose values name policies", "groups")),                                       \
+    ROW("oidc-policies", OPTION_LIST, &(to).policies, "POLICY,...",                                \
+        HELP("policies that the claim may name; '*' allows all", "none")),                         \
+    ROW("oidc-subject", OPTION_LIST, &(to).subjects, "SUBJECT=POLICY,...",                         \
+        "give a policy to the tokens with exactly this subject"),                                  \
+    ROW("oidc-role-policies", OPTION_LIST, &(to).role_policies, "POLICY,...",                      \
+        HELP("give these policies to everyone who has a token for the client ID", "none")),        \
+    ROW("oidc-admin", OPTION_TEXT, &(to).admin, "VALUE",                                           \
+        HELP("claim value that gives the admin permission in the console", "none")),               \
+    ROW("oidc-extra-issuer", OPTION_LIST, &(to).extra_issuers, "ISSUER",                           \
+        "a further issuer for workloads: its URL, then words such as audience=A and "              \
+        "subject=SUBJECT=POLICY"),                                                                 \
+    ROW("oidc-insecure-http", OPTION_FLAG, &(to).insecure_http, NULL,                              \
+        "allow an http:// issuer beyond loopback; anyone who can alter that traffic can then "     \
+        "sign in as anyone"),                                                                      \
+    ROW("oidc-other-address", OPTION_FLAG, &(to).other_address, NULL,                              \
+        "let the issuer name itself by another address than the one at which larder reaches it"),  \
+    ROW("oidc-redirect-uri", OPTION_TEXT, &(to).redirect_uri, "URI",                               \
+        HELP("the console's redirect URI, as a URL or a path", OIDC_CALLBACK)),                    \
+    ROW("oidc-scopes", OPTION_LIST, &(to).scopes, "SCOPE,...",                                     \
+        HELP("scopes that the console requests",                                                   \
+             "profile, email, and the claim's name if the issuer offers it"))
 /* clang-format on */
+
+/* The same options, as elements of an array of struct option_spec. */
+#define OIDC_OPTION_SPECS(to) OIDC_OPTIONS(OIDC_SPEC, OIDC_HELP, to)
+#define OIDC_SPEC(name, kind, target, argument, help)                                              \
+    {                                                                                              \
+        name, 0, kind, target, 0, 0, NULL, argument, help                                          \
+    }
+#define OIDC_HELP(text, value) text " (default: " value ")"
 
 /* Normalizes the options in place, so that an empty text becomes NULL and `issuer` loses
  * OIDC_DISCOVERY. Returns false, and appends the reason to `why`, if they are invalid. It reads no

@@ -8,9 +8,10 @@
 #include "common/base/text.h"
 #include "tools/larder/files/edited_file.h"
 #include "tools/larder/server/processes/child.h"
+#include "tools/larder/server/settings/table.h"
 #include "tools/larder/terminal/output.h"
 
-enum { DEFAULT_PORT = 3000, PORT_MAX = 65535, LISTED = 11, SPECS = LISTED + SETTINGS };
+enum { DEFAULT_PORT = 3000, LISTED = 11, SPECS = LISTED + SETTINGS };
 
 /* --- Files --- */
 
@@ -114,32 +115,31 @@ bool server_conf_write_password(const struct service *service, const struct buf 
 
 /* --- Options --- */
 
+static struct option_spec spec_of(const char *name, void *target)
+{
+    return setting_as_option(settings_find(name), target);
+}
+
 /* Fills `specs` with the options that these commands read, whose targets are in `conf`. */
 static struct option_program describe(struct server_conf *conf, struct option_spec specs[SPECS])
 {
     struct server_options *o = &conf->options;
     const struct option_spec listed[LISTED] = {
-        {.name = "dir", .kind = OPTION_LIST, .target = &o->dirs, .argument = "DIR"},
-        {.name = "forget", .kind = OPTION_LIST, .target = &o->forget, .argument = "DIR"},
-        {.name = "without", .kind = OPTION_LIST, .target = &o->without, .argument = "DIR"},
-        {.name = "machines", .kind = OPTION_LIST, .target = &conf->machines},
-        {.name = "port", .kind = OPTION_UNSIGNED, .target = &o->port, .max = PORT_MAX},
-        {.name = "volume-port",
-         .kind = OPTION_UNSIGNED,
-         .target = &o->volume_port,
-         .max = PORT_MAX},
-        {.name = "s3", .kind = OPTION_TEXT, .target = (void *)&conf->s3},
-        {.name = "console", .kind = OPTION_TEXT, .target = (void *)&conf->console},
-        {.name = "root-user", .kind = OPTION_TEXT, .target = (void *)&o->root_user},
-        {.name = "root-password-file",
-         .kind = OPTION_TEXT,
-         .target = (void *)&o->root_password_file},
-        {.name = "tls", .kind = OPTION_SWITCH, .target = &o->tls}};
+        spec_of("dir", &o->dirs),
+        spec_of("forget", &o->forget),
+        spec_of("without", &o->without),
+        spec_of("machines", &conf->machines),
+        spec_of("port", &o->port),
+        spec_of("volume-port", &o->volume_port),
+        spec_of("s3", (void *)&conf->s3),
+        spec_of("console", (void *)&conf->console),
+        spec_of("root-user", (void *)&o->root_user),
+        spec_of("root-password-file", (void *)&o->root_password_file),
+        spec_of("tls", &o->tls)};
 
     memcpy(specs, listed, sizeof listed);
     for (size_t i = 0; i < SETTINGS; i++)
-        specs[LISTED + i] = (struct option_spec){
-            .name = setting_names[i], .kind = OPTION_TEXT, .target = (void *)&o->settings[i]};
+        specs[LISTED + i] = spec_of(setting_names[i], (void *)&o->settings[i]);
     return (struct option_program){.name = "larder", .options = specs, .count = SPECS};
 }
 

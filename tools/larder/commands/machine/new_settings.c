@@ -197,9 +197,7 @@ static bool check_type(const struct new_setting *setting)
     const struct setting_spec *spec = setting->spec;
     struct settings_parser parser = {.program = {.name = "larder", .count = 1}};
     parser.program.options = parser.specs;
-    parser.specs[0] = (struct option_spec){spec->name, 0,         spec->kind,    parser.targets,
-                                           spec->min,  spec->max, spec->choices, spec->argument,
-                                           spec->help};
+    parser.specs[0] = setting_as_option(spec, parser.targets);
 
     SCOPED_BUF option = BUF_INIT;
     char program[] = "larder";

@@ -62,10 +62,10 @@ static void add_row(const struct machine *machine, const struct setting_spec *se
                     const char *name, const struct setting_value *value, const struct json *earlier,
                     struct buf *out)
 {
-    SCOPED_BUF standard = BUF_INIT, shown = BUF_INIT, place = BUF_INIT;
+    SCOPED_BUF shown = BUF_INIT, place = BUF_INIT;
     struct setting_row row = {
         .name = name, .origin = value->origin, .place = "", .file = "", .obstacle = ""};
-    row.value = row.standard = setting_default(setting, &standard);
+    row.value = row.standard = setting_default(setting);
     if (value->text && *value->text)
         row.value = describe_value(machine, setting, value->text, &shown);
     describe_place(value, &row, &place);
@@ -78,7 +78,7 @@ static void add_row(const struct machine *machine, const struct setting_spec *se
         warn_at_start(&row, &before);
 
     setting_row_write(&row, out);
-    out->failed |= !buf_ok(&standard) || !buf_ok(&shown) || !buf_ok(&place);
+    out->failed |= !buf_ok(&shown) || !buf_ok(&place);
 }
 
 /* Adds the row for the recipient `to`. If a setting has both recipients, one of them gets a row,

@@ -12,10 +12,16 @@
 #include "tools/larder/server/options/given.h"
 #include "tools/larder/terminal/output.h"
 
-#define MEMBER(name)       .member = offsetof(struct server_options, name)
-#define PATH(setting)      MEMBER(settings[setting]), .is_path = true
-#define RANGE(from, to)    .min = (from), .max = (to)
-#define IN_FILES(standard) .help = "(default: " standard ")", .scope = SCOPE_FILES
+#define MEMBER(name)    .member = offsetof(struct server_options, name)
+#define PATH(setting)   MEMBER(settings[setting]), .is_path = true
+#define RANGE(from, to) .min = (from), .max = (to)
+#define IN_FILES(text)  .help = "(default: " text ")", .standard = (text), .scope = SCOPE_FILES
+/* The help text of a row that has a default. */
+#define HELP(text, value) text " (default: " value ")", .standard = (value)
+#define SSO_ROW(name, kind, target, argument, ...)                                                 \
+    {                                                                                              \
+        name, kind, argument, __VA_ARGS__, .to = TO_MASTER, .rule = RULE_SSO                       \
+    }
 
 enum {
     PORT_MAX = 65535,
@@ -45,28 +51,28 @@ static const struct setting_spec rows[] = {
      "with --forget, give up a working disk even if objects are lost with it", MEMBER(allow_loss),
      .scope = SCOPE_ACTION},
     {"state-file", OPTION_TEXT, "FILE",
-     "record in FILE that a store exists, and create no new store while FILE exists (default: "
-     "none)",
+     HELP("record in FILE that a store exists, and create no new store while FILE exists", "none"),
      MEMBER(state_file)},
     {"replicas", OPTION_TEXT, "N|auto",
-     "replicas of each object (default: auto, one per disk up to 3)", .letter = 'r',
-     .to = TO_MASTER, .preset = "auto", .memory = BY_STORE, .reset = "auto",
+     HELP("replicas of each object", "auto, one per disk up to 3"), .letter = 'r', .to = TO_MASTER,
+     .preset = "auto", .memory = BY_STORE, .reset = "auto",
      .effect = "The number of replicas will not fall. It rises with the disks, up to 3, and each "
                "further replica needs space.",
      .rule = RULE_REPLICAS},
     {"erasure", OPTION_TEXT, "K+M|off",
-     "store objects above 1MiB as K data and M parity fragments, such as 4+2; see "
-     "larder-erasure(7) (default: replicas only)",
+     HELP("store objects above 1MiB as K data and M parity fragments, such as 4+2; see "
+          "larder-erasure(7)",
+          "replicas only"),
      .to = TO_MASTER, .memory = BY_STORE, .reset = "off",
      .effect = "All coded objects will be converted to replicas, which may need much more space, "
                "and may survive fewer failures."},
     {"zone", OPTION_TEXT, "NAME",
-     "name for machines that can fail together, such as a rack (default: the host name)",
+     HELP("name for machines that can fail together, such as a rack", "the host name"),
      MEMBER(settings[SETTING_ZONE]), .to = TO_VOLUMES, .memory = BY_DISKS,
      .effect = "Several replicas of an object may then be put on machines that fail together."},
     {"failover", OPTION_SWITCH, NULL,
-     "run a master on every machine once there are three; --no-failover turns that off (default: "
-     "on for a new store)",
+     HELP("run a master on every machine once there are three; --no-failover turns that off",
+          "on for a new store"),
      MEMBER(failover), .memory = BY_STORE, .reset = "true",
      .effect = "With three or more machines, each will run a master and serve clients.",
      .rule = RULE_FAILOVER},
@@ -74,120 +80,125 @@ static const struct setting_spec rows[] = {
      "continue from this machine's index after the other machines are lost", MEMBER(sole_master),
      .scope = SCOPE_ACTION},
     {"listen", OPTION_TEXT, "ADDRESS",
-     "address to listen on; 0.0.0.0 means all (default: 127.0.0.1, or all if the machine joins "
-     "others)",
+     HELP("address to listen on; 0.0.0.0 means all",
+          "127.0.0.1, or all if the machine joins others"),
      MEMBER(settings[SETTING_LISTEN]), .to = TO_BOTH, .memory = BY_DISKS, .links_machines = true},
     {"advertise", OPTION_TEXT, "HOST",
-     "name at which others reach this machine (default: its IP address)",
+     HELP("name at which others reach this machine", "its IP address"),
      MEMBER(settings[SETTING_ADVERTISE]), .memory = BY_DISKS, .links_machines = true,
      .effect =
          "Clients will be redirected to the IP address, and the certificate may lose the name."},
     {"name", OPTION_LIST, "HOST",
-     "further host names at which clients reach the store, for the certificates and the console "
-     "(default: none)",
+     HELP("further host names at which clients reach the store, for the certificates and the "
+          "console",
+          "none"),
      MEMBER(names), .memory = BY_STORE, .reset = "",
      .effect = "The console will refuse these names, and new certificates will lack them."},
     {"trusted-proxy", OPTION_LIST, "ADDRESS[/BITS]",
-     "proxies whose X-Forwarded-For header names the client (default: none)", .to = TO_MASTER,
+     HELP("proxies whose X-Forwarded-For header names the client", "none"), .to = TO_MASTER,
      .memory = BY_CLUSTER,
      .effect = "The store will ignore X-Forwarded-For. Policies will see a proxy's address for all "
                "its clients, and may therefore allow or deny other requests."},
-    {"port", OPTION_UNSIGNED, "PORT", "port of the native API (default: 3000)", .letter = 'p',
+    {"port", OPTION_UNSIGNED, "PORT", HELP("port of the native API", "3000"), .letter = 'p',
      RANGE(1, PORT_MAX), MEMBER(port)},
     {"volume-port", OPTION_UNSIGNED, "PORT",
-     "port of the first disk; the others follow (default: --port plus 1)", RANGE(1, PORT_MAX),
+     HELP("port of the first disk; the others follow", "--port plus 1"), RANGE(1, PORT_MAX),
      MEMBER(volume_port), .rule = RULE_VOLUME_PORT},
-    {"s3", OPTION_TEXT, "PORT|off", "port of the S3 endpoint (default: 9000)", .to = TO_MASTER,
+    {"s3", OPTION_TEXT, "PORT|off", HELP("port of the S3 endpoint", "9000"), .to = TO_MASTER,
      .rule = RULE_S3_PORT},
     {"s3-url", OPTION_TEXT, "URL",
-     "public URL of the S3 endpoint, for shared links and new access keys (default: this machine's "
-     "address, with the port of --s3)",
+     HELP("public URL of the S3 endpoint, for shared links and new access keys",
+          "this machine's address, with the port of --s3"),
      .variable = "MINIO_SERVER_URL", .to = TO_MASTER, .memory = BY_CLUSTER, .is_harmless = true,
      .effect = "New shared links will have the machine's own address."},
-    {"console", OPTION_TEXT, "PORT|off", "port of the console (default: 3080)", .to = TO_NONE},
+    {"console", OPTION_TEXT, "PORT|off", HELP("port of the console", "3080"), .to = TO_NONE},
     {"root-user", OPTION_TEXT, "NAME",
-     "create an administrator's access key with this name (default: LARDER_ROOT_USER)",
+     HELP("create an administrator's access key with this name", "LARDER_ROOT_USER"),
      MEMBER(root_user), .rule = RULE_ROOT_NAME},
     {"root-password-file", OPTION_TEXT, "FILE",
-     "file with the secret key of --root-user (default: the secret key in LARDER_ROOT_PASSWORD)",
+     HELP("file with the secret key of --root-user", "the secret key in LARDER_ROOT_PASSWORD"),
      MEMBER(root_password_file), .rule = RULE_ROOT_SECRET},
     {"buckets", OPTION_LIST, "LIST",
-     "buckets to create if they are missing, separated by commas; NAME:download, NAME:upload or "
-     "NAME:public opens a new bucket to everyone (default: LARDER_BUCKETS)",
+     HELP("buckets to create if they are missing, separated by commas; NAME:download, NAME:upload "
+          "or NAME:public opens a new bucket to everyone",
+          "LARDER_BUCKETS"),
      .variable = "LARDER_BUCKETS", .preset = "none"},
     {"webhooks", OPTION_TEXT, "FILE",
-     "file with the targets for event notifications, one NAME URL [TOKEN] per line (default: none)",
+     HELP("file with the targets for event notifications, one NAME URL [TOKEN] per line", "none"),
      MEMBER(webhooks), .to = TO_MASTER, .omitted = "", .rule = RULE_WEBHOOKS},
     {"credentials", OPTION_TEXT, "FILE",
-     "your own file of access keys and their permissions (default: generated when the store first "
-     "listens beyond loopback)",
+     HELP("your own file of access keys and their permissions",
+          "generated when the store first listens beyond loopback"),
      PATH(SETTING_CREDENTIALS), .to = TO_MASTER, .memory = BY_DISKS,
      .effect = "The store keeps its access keys and still requires them, but editing this file "
                "will no longer change or revoke any."},
     {"secret", OPTION_TEXT, "FILE",
-     "your own file with the cluster secret (default: generated when the store first listens "
-     "beyond loopback)",
+     HELP("your own file with the cluster secret",
+          "generated when the store first listens beyond loopback"),
      PATH(SETTING_SECRET), .to = TO_BOTH, .memory = BY_DISKS, .links_machines = true,
      .effect = "The cluster secret stays the same. The store will keep it in security/secret, and "
                "will no longer read this file."},
     {"secrets-dir", OPTION_TEXT, "DIR",
-     "keep this machine's secrets in this directory on the system disk; see larder-secrets(7) "
-     "(default: on the data disks)",
+     HELP("keep this machine's secrets in this directory on the system disk; see larder-secrets(7)",
+          "on the data disks"),
      PATH(SETTING_SECRETS_DIR), .memory = BY_DISKS,
      .effect =
          "The secrets will move back to the data disks, so that any lost disk opens the store."},
     {"previous-secret", OPTION_TEXT, "FILE",
      "file with the former cluster secret, if the access keys are still encrypted with it",
      MEMBER(previous_secret), .scope = SCOPE_ACTION},
-    {.name = NULL}, /* settings_table() puts OIDC_OPTION_SPECS here. */
+    OIDC_OPTIONS(SSO_ROW, HELP, unused),
     {"minio-openid", OPTION_FLAG, NULL,
-     "let an older store follow MinIO's OpenID variables as a new store does; "
-     "LARDER_MINIO_OPENID=on does the same (default: on in a new store with those variables)",
+     HELP("let an older store follow MinIO's OpenID variables as a new store does; "
+          "LARDER_MINIO_OPENID=on does the same",
+          "on in a new store with those variables"),
      .variable = "LARDER_MINIO_OPENID", .rule = RULE_MINIO_OPENID},
     {"tls", OPTION_SWITCH, NULL,
-     "use TLS; --no-tls turns it off (default: on once the store has listened beyond loopback)",
+     HELP("use TLS; --no-tls turns it off", "on once the store has listened beyond loopback"),
      MEMBER(tls), .memory = BY_DISKS, .links_machines = true,
      .effect = "The store will use TLS only if it listens beyond loopback or has a tls-cert. "
                "Clients may have to change between http:// and https://.",
      .rule = RULE_TLS},
     {"tls-cert", OPTION_TEXT, "FILE",
-     "your own TLS certificate (default: one that the store's CA issues)", PATH(SETTING_TLS_CERT),
+     HELP("your own TLS certificate", "one that the store's CA issues"), PATH(SETTING_TLS_CERT),
      .to = TO_BOTH, .memory = BY_DISKS, .links_machines = true,
      .effect = "tls-key and tls-ca are dropped too. Clients must then trust the store's own CA, in "
                "security/ca.pem."},
     {"tls-key", OPTION_TEXT, "FILE",
-     "TLS key for --tls-cert (default: read from the certificate file)", PATH(SETTING_TLS_KEY),
+     HELP("TLS key for --tls-cert", "read from the certificate file"), PATH(SETTING_TLS_KEY),
      .to = TO_BOTH, .memory = BY_DISKS, .links_machines = true},
     {"tls-ca", OPTION_TEXT, "FILE",
-     "CA certificates to trust with --tls-cert (default: the system's)", PATH(SETTING_TLS_CA),
+     HELP("CA certificates to trust with --tls-cert", "the system's"), PATH(SETTING_TLS_CA),
      .to = TO_BOTH, .memory = BY_DISKS, .links_machines = true},
     {"encrypted-disks", OPTION_FLAG, NULL,
      "declare that you have encrypted this machine's disks; LARDER_ENCRYPTED_DISKS=on does the "
      "same",
      .variable = "LARDER_ENCRYPTED_DISKS", .to = TO_VOLUMES, .omitted = "false"},
     {"client-keys", OPTION_SWITCH, NULL,
-     "let S3 clients encrypt objects with their own keys (SSE-C); LARDER_CLIENT_KEYS=on does the "
-     "same. The store remembers this, and a store from before 1.5.0 begins with --no-client-keys "
-     "(default: on)",
+     HELP("let S3 clients encrypt objects with their own keys (SSE-C); LARDER_CLIENT_KEYS=on does "
+          "the same. The store remembers this, and a store from before 1.5.0 begins with "
+          "--no-client-keys",
+          "on"),
      .variable = "LARDER_CLIENT_KEYS", .to = TO_MASTER, .memory = BY_STORE, .reset = "true",
      .effect = "S3 clients can then store encrypted objects, after which release 1.4.0 refuses the "
                "store.",
      .rule = RULE_CLIENT_KEYS},
     {"wake-hours", OPTION_TEXT, "FROM-TO",
-     "let this machine's idle disks sleep, and wake them for the scrub and the audit only in these "
-     "hours of local time, such as 2-6 (default: off)",
+     HELP("let this machine's idle disks sleep, and wake them for the scrub and the audit only in "
+          "these hours of local time, such as 2-6",
+          "off"),
      .to = TO_BOTH, .omitted = ""},
     {"overwrite", OPTION_SWITCH, NULL,
-     "let a PUT replace an existing object; --no-overwrite forbids that (default: on)",
+     HELP("let a PUT replace an existing object; --no-overwrite forbids that", "on"),
      .to = TO_MASTER, .preset = "true", .memory = BY_CLUSTER,
      .effect = "A PUT can then replace an existing object."},
     {"relay", OPTION_SWITCH, NULL,
-     "pass objects and changes on to other servers, instead of redirecting clients there (default: "
-     "off)",
+     HELP("pass objects and changes on to other servers, instead of redirecting clients there",
+          "off"),
      .to = TO_MASTER, .memory = BY_CLUSTER,
      .effect = "Native clients must then be able to reach every volume server."},
     {"rebalance", OPTION_FLAG, NULL,
-     "move objects to new disks automatically; --no-rebalance turns that off (default: on)",
+     HELP("move objects to new disks automatically; --no-rebalance turns that off", "on"),
      MEMBER(rebalance)},
     {"master-config", OPTION_TEXT, "FILE",
      "file with further options for larder-master, as 'name = value' lines", MEMBER(master_config)},
@@ -195,13 +206,12 @@ static const struct setting_spec rows[] = {
      "file with further options for each larder-volume, as 'name = value' lines",
      MEMBER(volume_config)},
     {"log-level", OPTION_CHOICE, "LEVEL",
-     "least severe messages to log: debug, info, warn or error (default: warn)",
+     HELP("least severe messages to log: debug, info, warn or error", "warn"),
      .choices = "debug|info|warn|error", .to = TO_BOTH, .preset = "warn"},
-    {"access-log", OPTION_CHOICE, "WHAT", "requests to log: off, changes or all (default: changes)",
+    {"access-log", OPTION_CHOICE, "WHAT", HELP("requests to log: off, changes or all", "changes"),
      .choices = "off|changes|all", .to = TO_MASTER, .preset = "changes"},
-    {"access-log-dir", OPTION_TEXT, "DIR",
-     "directory of the access log (default: on the index disk)", .to = TO_MASTER,
-     .rule = RULE_ACCESS_LOG_DIR},
+    {"access-log-dir", OPTION_TEXT, "DIR", HELP("directory of the access log", "on the index disk"),
+     .to = TO_MASTER, .rule = RULE_ACCESS_LOG_DIR},
     {"setup-only", OPTION_FLAG, NULL,
      "prepare the directories, and exit without starting the store", MEMBER(setup_only),
      .scope = SCOPE_ACTION},
@@ -261,33 +271,15 @@ static const struct setting_spec rows[] = {
      .to = TO_MASTER},
     {"webhook-max-age", OPTION_DURATION, IN_FILES("7d"), RANGE(1000, UINT32_MAX), .to = TO_MASTER},
     /* max-value is not for the volume servers, which would refuse to repair larger objects. */
-    {"volume-max-value", OPTION_SIZE, .help = "(default: no limit)", .scope = SCOPE_OWN_FILE,
+    {"volume-max-value", OPTION_SIZE, .help = HELP("", "no limit"), .scope = SCOPE_OWN_FILE,
      .to = TO_VOLUMES},
+    {.name = NULL},
 };
+static_assert(sizeof rows / sizeof *rows <= SETTING_SPECS_MAX, "the parser has too few rows");
 
-/* The options for single sign-on are defined once for this command and the master, so the first
- * call copies them into the table. */
 const struct setting_spec *settings_table(void)
 {
-    static struct setting_spec table[SETTING_SPECS_MAX];
-    if (table[0].name)
-        return table;
-
-    struct oidc_options unused;
-    const struct option_spec sso[] = {OIDC_OPTION_SPECS(unused)};
-    static_assert(sizeof rows / sizeof *rows + sizeof sso / sizeof *sso <= SETTING_SPECS_MAX,
-                  "the table is too small");
-
-    struct setting_spec *next = table;
-    for (size_t i = 0; i < sizeof rows / sizeof *rows; i++) {
-        if (rows[i].name)
-            *next++ = rows[i];
-        else
-            for (size_t n = 0; n < sizeof sso / sizeof *sso; n++)
-                *next++ = (struct setting_spec){sso[n].name, sso[n].kind,     sso[n].argument,
-                                                sso[n].help, .to = TO_MASTER, .rule = RULE_SSO};
-    }
-    return table;
+    return rows;
 }
 
 const struct setting_spec *settings_find(const char *name)
@@ -322,16 +314,11 @@ bool setting_belongs_to_store(const struct setting_spec *setting)
     return setting->memory == BY_STORE || setting->memory == BY_CLUSTER;
 }
 
-const char *setting_default(const struct setting_spec *setting, struct buf *text)
+const char *setting_default(const struct setting_spec *setting)
 {
-    static const char mark[] = "(default: ";
-    const char *at = strstr(setting->help, mark);
-    if (!at)
-        return setting_is_flag(setting) ? "off" : "none";
-
-    at += strlen(mark);
-    buf_add(text, at, strcspn(at, ")"));
-    return buf_text(text);
+    if (setting->standard)
+        return setting->standard;
+    return setting_is_flag(setting) ? "off" : "none";
 }
 
 const char *setting_in_words(const struct setting_spec *setting, const char *value)
@@ -342,6 +329,12 @@ const char *setting_in_words(const struct setting_spec *setting, const char *val
 }
 
 /* --- Parsing --- */
+
+struct option_spec setting_as_option(const struct setting_spec *row, void *target)
+{
+    return (struct option_spec){row->name, row->letter,  row->kind,     target,   row->min,
+                                row->max,  row->choices, row->argument, row->help};
+}
 
 static const struct option_group help_groups[] = {
     {"Options", "dir listen advertise port s3 console root-user root-password-file buckets "
@@ -387,9 +380,7 @@ enum options_result settings_parse(struct settings_parser *parser, struct server
             target = (char *)options + row->member;
         else if (setting_is_sso(row))
             target = sso_options_find(options->oidc, row->name).target;
-        parser->specs[program->count++] =
-            (struct option_spec){row->name, row->letter,  row->kind,     target,   row->min,
-                                 row->max,  row->choices, row->argument, row->help};
+        parser->specs[program->count++] = setting_as_option(row, target);
         trace.file_only += row->scope == SCOPE_FILES;
     }
 

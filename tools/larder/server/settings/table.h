@@ -61,6 +61,7 @@ struct setting_spec {
     const char *argument, *help, *choices;
     unsigned long long min, max;
 
+    const char *standard; /* The default, as people read it. */
     const char *variable; /* The environment variable that applies if no option or line does. */
     const char *preset;   /* The value if no source has one. It overrides the own file. */
     const char *omitted;  /* A value that is not passed on, so that the own file applies. */
@@ -91,10 +92,13 @@ bool setting_is_flag(const struct setting_spec *setting) MUST_CHECK;
 bool setting_is_sso(const struct setting_spec *setting) MUST_CHECK;
 /* Returns whether the value is equal on all machines. */
 bool setting_belongs_to_store(const struct setting_spec *setting) MUST_CHECK;
-/* Describes the default for people. The result may point into `text`. */
-const char *setting_default(const struct setting_spec *setting, struct buf *text);
+/* Describes the default for people. */
+const char *setting_default(const struct setting_spec *setting);
 /* Returns "on" or "off" for the value of a flag, and any other value unchanged. */
 const char *setting_in_words(const struct setting_spec *setting, const char *value);
+
+/* Returns the row as an option that the parser stores in `target`. */
+struct option_spec setting_as_option(const struct setting_spec *row, void *target);
 
 /* The table in the form that the parser needs. Set the name, the synopsis and the summary of
  * `program`, and zero the rest. */

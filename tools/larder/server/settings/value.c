@@ -106,9 +106,8 @@ const char *setting_shared_value(const struct machine *machine, enum roster_opti
 
 static bool is_default(const struct setting_spec *setting, const char *text)
 {
-    SCOPED_BUF standard = BUF_INIT;
     return !*text || (setting->reset && strcmp(text, setting->reset) == 0) ||
-           strcmp(setting_in_words(setting, text), setting_default(setting, &standard)) == 0;
+           strcmp(setting_in_words(setting, text), setting_default(setting)) == 0;
 }
 
 /* Replaces the choice with the store's value, which may be NULL. The origin becomes the store only
