@@ -13,6 +13,7 @@ from s3 import S3Test
 from shards import ShardsTest
 from waiting import wait_for
 
+BUCKETS_IN_STATUS = 100
 VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 
 
@@ -25,79 +26,110 @@ def wait_until_current(get):
 
 
 class BucketTest(S3Test):
-    def test_figures_and_permissions(self):
+    """Each test has a versioned bucket with one object, two old versions and an open multipart upload."""
+
+    OBJECTS = {"objects": 1, "bytes": len("newer")}
+    VERSIONS = {"versions": 2, "version_bytes": len("old") + len("deleted")}
+    UPLOADS = {"uploads": 1, "parts": 1, "part_bytes": len("part")}
+
+    def setUp(self):
         accounts = file_with("root secret admin\nreader secret read\nother secret read /other/\n")
-        store = self.start_s3_store("--credentials", accounts, account=("root", "secret"), volumes=1)
-
-        def ask(name, path):
-            return fetch("GET", store.url + path, None, basic(name + ":secret"))
-
-        def table_of(*args):
-            """Runs a command as root, and returns the words of each line."""
-            finished = store.run_larder("--credentials", file_with("root secret\n"), *args)
-            return [line.split() for line in finished.stdout.splitlines()]
-
+        self.store = self.start_s3_store("--credentials", accounts, account=("root", "secret"), volumes=1)
         self.ok(self.s3.put(self.bucket, VERSIONING, versioning=""))
-        for key, body in (("/a/x", b"old"), ("/a/x", b"newer"), ("/gone/x", b"deleted")):
-            self.ok(self.s3.put(self.bucket + key, body))
+        self.ok(self.s3.put(self.bucket + "/a/x", b"old"))
+        self.ok(self.s3.put(self.bucket + "/a/x", b"newer"))
+        self.ok(self.s3.put(self.bucket + "/gone/x", b"deleted"))
         self.expect(self.s3.delete(self.bucket + "/gone/x"), 204)
         self.begin_multipart(self.bucket + "/open/x", [b"part"])
 
-        # An administrator sees objects, old versions and uploads.
-        # The object is "newer", and the old versions are "old" and "deleted".
-        objects = {"objects": 1, "bytes": 5}
-        versions = {**objects, "versions": 2, "version_bytes": 10}
-        page = wait_until_current(lambda: json.loads(ask("root", "/admin/status").body)["buckets"])
-        self.assertEqual(page["folders"],
-                         [{"prefix": self.bucket + "/", **versions, "parts": 1, "part_bytes": 4,
-                           "uploads": 1}])
+        self.totals_in_status = wait_until_current(lambda: self.json_as("root", "/admin/status")["buckets"])
+
+    def get_as(self, name, path):
+        return fetch("GET", self.store.url + path, None, basic(name + ":secret"))
+
+    def json_as(self, name, path):
+        return json.loads(self.get_as(name, path).body)
+
+    def printed_rows(self, *args):
+        """Runs a command as root, and returns the words of each line."""
+        finished = self.store.run_larder("--credentials", file_with("root secret\n"), *args)
+        return [line.split() for line in finished.stdout.splitlines()]
+
+    def test_the_status_counts_objects_old_versions_and_uploads(self):
+        expected = {"prefix": self.bucket + "/", **self.OBJECTS, **self.VERSIONS, **self.UPLOADS}
+        self.assertEqual(self.totals_in_status["folders"], [expected])
+
         # The row has the bucket, its objects, and the bytes of its objects, old versions and parts.
-        self.assertIn([self.bucket + "/", "1", "5B", "10B", "4B"], table_of("status"))
-        self.assertEqual(table_of("du", "--versions", "--quick", self.bucket),
-                         table_of("du", "--versions", self.bucket))
+        self.assertIn([self.bucket + "/", "1", "5B", "10B", "4B"], self.printed_rows("status"))
 
-        # A reader sees the totals of what it may list, and of nothing else.
-        page = json.loads(self.ok(ask("reader", self.bucket + "/?list&totals")).body)
-        self.assertEqual((page["total"], page["folders"]),
-                         (objects, [{"prefix": self.bucket + "/a/", **objects}]))
-        self.assertEqual(json.loads(ask("reader", self.bucket + "/?list&totals&versions").body)["total"],
-                         versions)
-        for name, path in (("other", self.bucket + "/?list&totals"), ("other", "/?list&totals"),
-                           ("reader", "/admin/totals")):
-            self.expect(ask(name, path), 403)
+    def test_du_gets_the_same_figures_from_the_totals_as_from_a_listing(self):
+        from_totals = self.printed_rows("du", "--versions", "--quick", self.bucket)
+        from_listing = self.printed_rows("du", "--versions", self.bucket)
 
-        # Totals exist only for the store and for whole buckets, without a delimiter. They have ten figures.
-        for path in (self.bucket + "?list&totals", self.bucket + "/a/?list&totals",
-                     "/?list&totals&delimiter=/", "/admin/totals?figures=11", "/admin/totals?prefix=a/"):
-            self.expect(ask("root", path), 400)
+        self.assertEqual(from_totals, from_listing)
 
-        # `du` includes an object that was just written.
+    def test_a_reader_sees_the_totals_of_what_it_may_list(self):
+        response = self.ok(self.get_as("reader", self.bucket + "/?list&totals"))
+        page = json.loads(response.body)
+        self.assertEqual(page["total"], self.OBJECTS)
+        self.assertEqual(page["folders"], [{"prefix": self.bucket + "/a/", **self.OBJECTS}])
+
+        page = self.json_as("reader", self.bucket + "/?list&totals&versions")
+        self.assertEqual(page["total"], self.OBJECTS | self.VERSIONS)
+
+    def test_other_totals_are_forbidden(self):
+        self.expect(self.get_as("other", self.bucket + "/?list&totals"), 403)
+        self.expect(self.get_as("other", "/?list&totals"), 403)
+        self.expect(self.get_as("reader", "/admin/totals"), 403)
+
+    def test_totals_exist_only_for_the_store_and_for_entire_buckets(self):
+        paths = {
+            "a bucket without its slash": self.bucket + "?list&totals",
+            "a folder": self.bucket + "/a/?list&totals",
+            "a delimiter": "/?list&totals&delimiter=/",
+            "more than the ten figures that exist": "/admin/totals?figures=11",
+            "a prefix without the leading slash": "/admin/totals?prefix=a/",
+        }
+        for case, path in paths.items():
+            with self.subTest(case):
+                self.expect(self.get_as("root", path), 400)
+
+    def test_du_includes_an_object_that_was_just_written(self):
         self.ok(self.s3.put(self.bucket + "/a/y", b"12"))
-        self.assertEqual(table_of("du", "-b")[-1], ["7", "2", "keys", "/"])
+
+        total_row = self.printed_rows("du", "-b")[-1]
+
+        total_bytes = len("newer") + len("12")
+        self.assertEqual(total_row, [str(total_bytes), "2", "keys", "/"])
 
 
 class ShardTest(ShardsTest):
     def test_pages_are_summed_over_shards(self):
         store = self.new_store(shards=2, volumes=1)
-        # The status shows only 100 buckets. Each shard adds an object of two bytes to the first bucket.
-        names = ["/b %03d/" % number for number in range(105)]
+        # Each bucket has an object of one byte. Each shard adds an object of two bytes to the first bucket.
+        bucket_count = BUCKETS_IN_STATUS + 5
+        names = [f"/b {number:03}/" for number in range(bucket_count)]
         for name in names:
             self.expect(store.put(name + "x", "1"), 201)
         for server in store.shards:
             self.expect(store.put(store.key_of(server, names[0] + "f/"), "22"), 201)
         expected = [{"prefix": name.replace(" ", "%20"), "objects": 1, "bytes": 1} for name in names]
-        expected[0].update(objects=3, bytes=5)
+        expected[0].update(objects=1 + 2, bytes=1 + 2 * 2)
 
+        # The status has the first page of buckets, and the total of all buckets.
         page = wait_until_current(lambda: store.admin("/admin/status")["buckets"])
-        self.assertEqual((page["folders"], page["next"]), (expected[:100], expected[100]["prefix"]))
-        self.assertEqual(page["total"], {"objects": 107, "bytes": 109})
-        self.assertEqual(store.admin("/admin/totals?start=" + page["next"])["folders"], expected[100:])
+        self.assertEqual(page["folders"], expected[:BUCKETS_IN_STATUS])
+        self.assertEqual(page["next"], expected[BUCKETS_IN_STATUS]["prefix"])
+        self.assertEqual(page["total"], {"objects": bucket_count + 2, "bytes": bucket_count + 2 * 2})
+
+        second_page = store.admin("/admin/totals?start=" + page["next"])
+        self.assertEqual(second_page["folders"], expected[BUCKETS_IN_STATUS:])
 
         # `du` gets the same figures from the totals as from a listing.
         for prefix in ("/", "/b%20000/"):  # Without --quick, --versions always lists the keys.
             listed = store.run_larder("du", "--versions", prefix).stdout.replace(" version", " key")
-            for quick in ([], ["--quick"]):
-                self.assertEqual(store.run_larder("du", *quick, prefix).stdout, listed)
+            self.assertEqual(store.run_larder("du", prefix).stdout, listed)
+            self.assertEqual(store.run_larder("du", "--quick", prefix).stdout, listed)
         # --quick is refused for a folder within a bucket.
         store.run_larder("du", "--quick", "/b%20000/f/", exit_status=2)
 
@@ -110,7 +142,8 @@ class ShardTest(ShardsTest):
 class FollowerTest(MastersTest):
     def test_du_sees_what_the_leader_has_just_stored(self):
         store = self.new_masters(masters=2, etcds=1, volumes=1)
-        leader, follower = store.writer(), store.followers()[0]
+        leader = store.writer()
+        follower = store.followers()[0]
         self.expect(store.put_at(leader, "/bucket/a", b"123"), 201)
 
         def counted_bytes():
@@ -121,4 +154,5 @@ class FollowerTest(MastersTest):
 
         self.expect(store.put_at(leader, "/bucket/b", b"45"), 201)
         usage = store.run_larder("-m", follower.url, "du", "-b", "bucket")
+        # The row has the bytes of both objects, the number of keys, and the bucket.
         self.assertEqual(usage.stdout.split(), ["5", "2", "keys", "/bucket/"])
