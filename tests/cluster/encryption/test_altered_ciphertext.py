@@ -5,155 +5,223 @@ a tag of 16 bytes. The label is a stored header that describes the object. For a
 words VERSION ID KEY-CHECK NAME-DIGEST SEAL SIZE PARTS. The last two are the layout, which the seal
 authenticates.
 """
+import dataclasses
 import os
 import pathlib
 import shutil
+from collections.abc import Callable
 
-from ciphertexts import FIELDS, CiphertextTest, label_of, larder_decrypt
-from client_keys import FRAME_TEXT, sse_c_headers
+from ciphertexts import HEADERS_ATTRIBUTE, CiphertextTest, label_of, larder_decrypt
+from client_keys import FRAME_OVERHEAD, FRAME_TEXT, sse_c_headers
 from coding import content, files_of
 from corruption import remove_attributes
-from decrypter import split
+from decrypter import split_into_segments
 from harness import md5
 from s3 import PART, text
 
-SINGLE = content(1, 3 * FRAME_TEXT + 100)
+FULL_FRAME = FRAME_TEXT + FRAME_OVERHEAD
+FOUR_FRAMES = content(seed=1, size=3 * FRAME_TEXT + 100)
+# A multipart object is a list of pairs of a part number and bytes.
 PARTS = [(1, PART), (2, b"the end")]
 EQUAL_PARTS = [(1, PART), (2, PART[::-1])]
+
+
+@dataclasses.dataclass
+class Case:
+    """An object, and the change to its file. A segment is the list of one part's frames."""
+
+    value: bytes | list
+    # This gets the segments of the object and of its predecessor, and returns the altered frames.
+    frames: Callable
+    label: Callable = str  # This gets the label, and returns the altered label.
+    predecessor: bytes | list | None = None  # It is stored first, with the same name and encryption key.
 
 
 def flip_bit(frame, offset):
     return frame[:offset] + bytes([frame[offset] ^ 1]) + frame[offset + 1:]
 
 
-def edit_word(label, word):
-    """Changes the first character of the word with this index."""
-    words = label.split()
-    words[word] = "01"[words[word][0] == "0"] + words[word][1:]
-    return " ".join(words)
+def flipped_in_second_frame(offset):
+    def alter(segments, _):
+        first, second, *others = segments[0]
+        return [first, flip_bit(second, offset), *others]
+    return Case(FOUR_FRAMES, frames=alter)
 
 
-# Each case has the object's content, and a function that returns its altered frames. The function gets
-# the segments of the object (`new`) and of an earlier object with the same name and key (`old`).
-# A segment is the list of one part's frames.
-FRAME_CASES = {
-    # The offsets hit the format, the flag of the last frame, the part number, the length (twice), the ID, the
-    # salt, the ciphertext and the tag.
-    **{f"flipped {offset}":
-       (SINGLE, lambda new, _, offset=offset: [new[0][0], flip_bit(new[0][1], offset), *new[0][2:]])
-       for offset in (0, 1, 3, 5, 7, 8, 24, 40, FRAME_TEXT + 55)},
-    # A frame has 56 bytes besides its text, so the first frame ends at FRAME_TEXT + 56.
-    **{f"cut to {size}": (SINGLE, lambda new, _, size=size: [b"".join(new[0])[:size]])
-       for size in (0, 1, 56, 57, FRAME_TEXT + 56, FRAME_TEXT + 112, -1)},
-    "flipped empty": (b"", lambda new, _: [flip_bit(new[0][0], 55)]),
-    "first frame dropped": (SINGLE, lambda new, _: new[0][1:]),
-    "frames swapped": (SINGLE, lambda new, _: [new[0][index] for index in (0, 2, 1, 3)]),
-    "frame repeated": (SINGLE, lambda new, _: [new[0][index] for index in (0, 0, 2, 3)]),
-    "frame spliced": (SINGLE, lambda new, old: [new[0][0], old[0][1], *new[0][2:]]),
-    "all frames spliced": (SINGLE, lambda _, old: old[0]),
-    "byte appended": (SINGLE, lambda new, _: [*new[0], b"\0"]),
-    "doubled": (SINGLE, lambda new, _: new[0] * 2),
-    "parts swapped": (EQUAL_PARTS, lambda new, _: new[1] + new[0]),
-    "part repeated": (EQUAL_PARTS, lambda new, _: new[0] * 2),
-    "part spliced": (PARTS, lambda new, old: new[0] + old[1]),
-    "last part dropped": (PARTS, lambda new, _: new[0]),
-    "first part dropped": (PARTS, lambda new, _: new[1]),
-}
-# Each case has the content, and a function that alters the label. Only the first segment is kept.
-LABEL_CASES = {
-    **{f"word {index} edited": ([(1, SINGLE)], lambda label, index=index: edit_word(label, index))
-       for index in range(7)},
-    "layout shortened": (PARTS, lambda label: " ".join(label.split()[:5]) + " 5242880 1x5242880"),
-    "layout removed": (PARTS, lambda label: " ".join(label.split()[:5])),
-    "seal removed": (PARTS, lambda label: " ".join(label.split()[:4])),
+def cut_to(size):
+    return Case(FOUR_FRAMES, frames=lambda segments, _: [b"".join(segments[0])[:size]])
+
+
+def frames_in_order(*positions):
+    return Case(FOUR_FRAMES, frames=lambda segments, _: [segments[0][position] for position in positions])
+
+
+def first_segment(segments, _):
+    return segments[0]
+
+
+def edited_label_word(position):
+    def change_first_character(label):
+        words = label.split()
+        replacement = "1" if words[position].startswith("0") else "0"
+        words[position] = replacement + words[position][1:]
+        return " ".join(words)
+    return Case([(1, FOUR_FRAMES)], frames=first_segment, label=change_first_character)
+
+
+def last_part_dropped_with_label(kept_words, suffix=""):
+    def shorten(label):
+        return " ".join(label.split()[:kept_words]) + suffix
+    return Case(PARTS, frames=first_segment, label=shorten)
+
+
+CASES = {
+    "flipped format": flipped_in_second_frame(offset=0),
+    "flipped flag of the last frame": flipped_in_second_frame(offset=1),
+    "flipped part number": flipped_in_second_frame(offset=3),
+    "flipped high byte of the length": flipped_in_second_frame(offset=5),
+    "flipped low byte of the length": flipped_in_second_frame(offset=7),
+    "flipped ID": flipped_in_second_frame(offset=8),
+    "flipped salt": flipped_in_second_frame(offset=24),
+    "flipped ciphertext": flipped_in_second_frame(offset=40),
+    "flipped tag": flipped_in_second_frame(offset=FULL_FRAME - 1),
+    "flipped tag of an empty object":
+        Case(b"", frames=lambda new, _: [flip_bit(new[0][0], FRAME_OVERHEAD - 1)]),
+
+    "cut to nothing": cut_to(0),
+    "cut to one byte": cut_to(1),
+    "cut to the size of an empty object": cut_to(FRAME_OVERHEAD),
+    "cut to the size of a one-byte object": cut_to(FRAME_OVERHEAD + 1),
+    "cut to one frame": cut_to(FULL_FRAME),
+    "cut to the size of a full and an empty frame": cut_to(FULL_FRAME + FRAME_OVERHEAD),
+    "last byte cut": cut_to(-1),
+
+    "first frame dropped": frames_in_order(1, 2, 3),
+    "frames swapped": frames_in_order(0, 2, 1, 3),
+    "frame repeated": frames_in_order(0, 0, 2, 3),
+    "frame spliced": Case(FOUR_FRAMES, predecessor=FOUR_FRAMES[::-1],
+                          frames=lambda new, old: [new[0][0], old[0][1], *new[0][2:]]),
+    "all frames spliced": Case(FOUR_FRAMES, predecessor=FOUR_FRAMES[::-1], frames=lambda _, old: old[0]),
+    "byte appended": Case(FOUR_FRAMES, frames=lambda new, _: [*new[0], b"\0"]),
+    "doubled": Case(FOUR_FRAMES, frames=lambda new, _: new[0] * 2),
+
+    "parts swapped": Case(EQUAL_PARTS, frames=lambda new, _: new[1] + new[0]),
+    "part repeated": Case(EQUAL_PARTS, frames=lambda new, _: new[0] * 2),
+    "part spliced": Case(PARTS, predecessor=[(number, part[::-1]) for number, part in PARTS],
+                         frames=lambda new, old: new[0] + old[1]),
+    "last part dropped": Case(PARTS, frames=first_segment),
+    "first part dropped": Case(PARTS, frames=lambda new, _: new[1]),
+
+    "VERSION edited": edited_label_word(0),
+    "ID edited": edited_label_word(1),
+    "KEY-CHECK edited": edited_label_word(2),
+    "NAME-DIGEST edited": edited_label_word(3),
+    "SEAL edited": edited_label_word(4),
+    "SIZE edited": edited_label_word(5),
+    "PARTS edited": edited_label_word(6),
+    "layout shortened": last_part_dropped_with_label(kept_words=5, suffix=f" {len(PART)} 1x{len(PART)}"),
+    "layout removed": last_part_dropped_with_label(kept_words=5),
+    "seal removed": last_part_dropped_with_label(kept_words=4),
 }
 
 
 def rewrite(path, frames, label):
     """Leaves a file that the volume server takes for intact."""
     stored = b"".join(frames)
-    fields = os.getxattr(path, FIELDS).replace(label_of(path).encode(), label.encode())
+    fields = os.getxattr(path, HEADERS_ATTRIBUTE).replace(label_of(path).encode(), label.encode())
     remove_attributes(path)
     pathlib.Path(path).write_bytes(stored)
-    os.setxattr(path, FIELDS, fields)
-    created = os.stat(path).st_mtime_ns // 10 ** 6
-    os.setxattr(path, "user.larder.info", f"{md5(stored)} {len(stored)} {created}".encode())
+    os.setxattr(path, HEADERS_ATTRIBUTE, fields)
+    created_ms = os.stat(path).st_mtime_ns // 10 ** 6
+    os.setxattr(path, "user.larder.info", f"{md5(stored)} {len(stored)} {created_ms}".encode())
 
 
 class Altered(CiphertextTest):
-    def path_of(self, case):
-        (file,) = files_of(self.cluster, f"{self.bucket}/{case}")
+    """Each case has an object with the case's name."""
+
+    def path_of(self, name):
+        [file] = files_of(self.cluster, f"{self.bucket}/{name}")
         return file.path
 
-    def segments(self, case):
-        return split(self.read(self.path_of(case)))
+    def segments(self, name):
+        return split_into_segments(self.read(self.path_of(name)))
 
-    def succeeds(self, answer, expected):
-        """Returns whether the response is a complete success. Fails the test if it has a wrong byte."""
-        if not answer or answer.status >= 400:
+    def check_response(self, response, expected):
+        """Fails the test if the response has a wrong byte. Returns whether it is a complete success."""
+        if not response or response.status >= 400:
             return False
-        self.assert_same_bytes(answer.body, expected[:len(answer.body)])
-        if len(answer.body) < int(answer.headers["content-length"]):
+        self.assert_same_bytes(response.body, expected[:len(response.body)])
+        if len(response.body) < int(response.headers["content-length"]):
             return False
-        self.assert_same_bytes(answer.body, expected)
+        self.assert_same_bytes(response.body, expected)
         return True
 
-    def check_every_read(self, case, value, is_intact):
+    def check_every_read(self, name, plaintext, is_intact):
         """Only an intact object can be read completely, copied or decrypted. No read gives a wrong byte."""
-        name, copy = f"{self.bucket}/{case}", f"{self.bucket}/copy of {case}"
-        output = self.cluster.path(case)
-        self.assertEqual(self.succeeds(self.s3.get(name, sse_c_headers()), value), is_intact)
+        key = f"{self.bucket}/{name}"
+        self.assertIsNotNone(self.cluster.record(key))
+        self.assertEqual(self.check_response(self.s3.get(key, sse_c_headers()), plaintext), is_intact)
 
         # A range must succeed if the object is intact, and may succeed if it avoids the altered frames.
         for first in (0, FRAME_TEXT - 1, FRAME_TEXT, 2 * FRAME_TEXT, len(PART) - 1, len(PART)):
-            answer = self.get_range(name, first, first + 1)
-            self.assertGreaterEqual(self.succeeds(answer, value[first:first + 2]), is_intact)
-        self.assertEqual(self.succeeds(self.get_range(name, 0, ""), value), is_intact)
-        self.succeeds(self.get_range(name, "", 3), value[-3:])
+            response = self.get_range(key, first, first + 1)
+            has_succeeded = self.check_response(response, plaintext[first:first + 2])
+            if is_intact:
+                self.assertTrue(has_succeeded, first)
+        self.assertEqual(self.check_response(self.get_range(key, first=0), plaintext), is_intact)
+        self.check_response(self.get_last_bytes(key, 3), plaintext[-3:])
 
-        for fields in ({}, sse_c_headers()):
-            answer = self.s3.copy(name, copy, {**sse_c_headers(source=True), **fields})
-            self.assertEqual(bool(text(answer, "ETag")), is_intact, answer)
-            self.expect(self.s3.head(copy, fields), 200 if is_intact else 404)
-        answer = self.s3.copy(name, copy, sse_c_headers(source=True), uploadId=self.begin_multipart(copy), partNumber=1)
-        self.assertEqual(bool(text(answer, "ETag")), is_intact, answer)
+        # The object is copied to a plain object, to an encrypted object, and to a part. Only a successful
+        # copy reports an ETag.
+        copy = f"{self.bucket}/copy of {name}"
+        for encryption in ({}, sse_c_headers()):
+            response = self.s3.copy(key, copy, {**sse_c_headers(source=True), **encryption})
+            self.assertEqual(bool(text(response, "ETag")), is_intact, response)
+            self.expect(self.s3.head(copy, encryption), 200 if is_intact else 404)
+        upload = self.begin_multipart(copy)
+        response = self.s3.copy(key, copy, sse_c_headers(source=True), uploadId=upload, partNumber=1)
+        self.assertEqual(bool(text(response, "ETag")), is_intact, response)
 
-        done = larder_decrypt(self.path_of(case), "-o", output)
-        self.assertEqual((done.returncode, os.path.exists(output)), (0 if is_intact else 1, is_intact), done)
+        output = self.cluster.path(name)
+        larder_decrypt(self.path_of(name), "-o", output, exit_status=0 if is_intact else 1)
+        self.assertEqual(os.path.exists(output), is_intact)
 
-    def test_after_a_rebuild(self):
-        cluster = self.cluster = self.keyed_store()
+    def test_no_altered_object_can_be_read_after_a_rebuild(self):
+        self.cluster = self.start_sse_c_store()
+        cluster = self.cluster
+        plaintexts = {}
+        old_segments = {}
+        for name, case in CASES.items():
+            if case.predecessor:
+                self.put_encrypted(f"{self.bucket}/{name}", case.predecessor)
+                old_segments[name] = self.segments(name)
+            plaintexts[name] = self.put_encrypted(f"{self.bucket}/{name}", case.value)
+        plaintexts["moved"] = self.put_encrypted(f"{self.bucket}/moved", FOUR_FRAMES[::-1])
+        control_plaintext = self.put_encrypted(f"{self.bucket}/control", PARTS)
 
-        # "control" is rewritten without a change, and "moved" gets the file of "control". A spliced object is
-        # first uploaded with other content, which supplies the old frames.
-        cases = {**FRAME_CASES, **LABEL_CASES, "moved": (SINGLE[::-1], None), "control": (PARTS, None)}
-        earlier, values = {}, {}
-        for case, (value, _) in cases.items():
-            if "spliced" in case:
-                self.put_keyed(f"{self.bucket}/{case}", SINGLE[::-1] if value is SINGLE else
-                               [(number, part[::-1]) for number, part in value])
-                earlier[case] = self.segments(case)
-            values[case] = self.put_keyed(f"{self.bucket}/{case}", value)
-
-        # The files are altered offline, and the checksums and the index are made to match them.
+        # The files are altered offline.
         cluster.settle()
         cluster.wait_idle()
         cluster.master.stop()
         cluster.volumes[0].stop()
-        for case in ("moved", "control"):
-            rewrite(self.path_of(case), sum(self.segments("control"), []), label_of(self.path_of("control")))
-        for case, (_, change) in FRAME_CASES.items():
-            path = self.path_of(case)
-            rewrite(path, change(self.segments(case), earlier.get(case)), label_of(path))
-        for case, (_, change) in LABEL_CASES.items():
-            path = self.path_of(case)
-            rewrite(path, self.segments(case)[0], change(label_of(path)))
+        for name, case in CASES.items():
+            path = self.path_of(name)
+            frames = case.frames(self.segments(name), old_segments.get(name))
+            rewrite(path, frames, case.label(label_of(path)))
+
+        # "moved" gets the file of "control". That is rewritten too, to show that rewrite() does no harm.
+        control_frames = [frame for segment in self.segments("control") for frame in segment]
+        control_label = label_of(self.path_of("control"))
+        rewrite(self.path_of("moved"), control_frames, control_label)
+        rewrite(self.path_of("control"), control_frames, control_label)
+
+        # The checksums and the index are made to match, so only the encryption can notice the changes.
         shutil.rmtree(cluster.volumes[0].dir + "/.larder/checksums")
         cluster.volumes[0].start()
-        self.rebuild(cluster)
+        self.rebuild_index(cluster)
+        self.assertTrue(self.verify(cluster)["ok"])
 
-        self.assertTrue(self.verify(cluster)["ok"])  # Only the encryption can notice the changes.
-        for case, value in values.items():
-            with self.subTest(case):
-                self.assertIsNotNone(cluster.record(f"{self.bucket}/{case}"))
-                self.check_every_read(case, value, is_intact=case == "control")
+        for name, plaintext in plaintexts.items():
+            with self.subTest(name):
+                self.check_every_read(name, plaintext, is_intact=False)
+        self.check_every_read("control", control_plaintext, is_intact=True)

@@ -1,7 +1,7 @@
 """A new store of `larder server` has the option --client-keys, unless the operator turns it off.
 
-With that option, a client can send its own encryption key (SSE-C), in the headers that sse_c_headers() returns.
-Without it, such an upload gets 501 Not Implemented.
+With that option, a client can send its own encryption key (SSE-C). Without it, such an upload gets 501 Not
+Implemented.
 """
 from client_keys import sse_c_headers
 from failover import FailoverTest
@@ -15,24 +15,34 @@ def put_encrypted(machine):
 
 
 class OneMachine(ServerTest):
-    def test_a_new_store_has_the_option(self):
+    def start_new_store(self):
+        """Sets up a store in the directory "a", and starts it with the bucket "photos"."""
         store = self.local_machine()
-
-        # "a" is the store's directory.
         store.run("a", "--setup-only")
         store.start("a", "--buckets", "photos")
+        return store
+
+    def test_a_new_store_has_the_option(self):
+        store = self.start_new_store()
+
         self.assertEqual(put_encrypted(store), 200)
+
+    def test_the_option_stays_off_until_that_choice_is_unset(self):
+        store = self.start_new_store()
+        self.assertEqual(put_encrypted(store), 200)
+
         store.restart("a", "--no-client-keys")
         self.assertEqual(put_encrypted(store), 501)
 
-        def shared_options():
-            return store.record().get("roster", {}).get("options", {})
+        def is_choice_saved():
+            saved_options = store.record().get("roster", {}).get("options", {})
+            return saved_options.get("client-keys") != "true"
 
-        # The store remembers that choice until it is unset.
-        wait_for("the choice is saved", lambda: shared_options().get("client-keys") != "true",
-                 ignoring=OSError)
+        # A restart without the option keeps the choice.
+        wait_for("the choice is saved", is_choice_saved, ignoring=OSError)
         store.restart("a")
         self.assertRegex(store.run_larder("config").stdout, "client-keys +off")
+
         store.run_larder("config", "unset", "client-keys", "--yes")
         wait_for("encryption is on", lambda: put_encrypted(store) == 200, every=0.1, ignoring=OSError)
 

@@ -12,7 +12,7 @@ import tempfile
 import unittest
 
 import decrypter
-from ciphertexts import FIELDS, CiphertextTest, larder_decrypt
+from ciphertexts import HEADERS_ATTRIBUTE, CiphertextTest, larder_decrypt
 from client_keys import KEY, OTHER_KEY
 from coding import files_of
 from command_runner import run_larder
@@ -44,111 +44,182 @@ class Vector(unittest.TestCase):
         return path
 
     def assert_decrypts(self, *args, **options):
-        """Checks that the command prints the plaintext, and returns its messages."""
-        done = larder_decrypt(*args, **options)
-        self.assertEqual((done.returncode, done.stdout), (0, TEXT), (options, done))
-        return done.stderr.decode()
+        """Checks that the command prints the plaintext, and returns its standard error."""
+        finished = larder_decrypt(*args, **options)
+        self.assertEqual(finished.stdout_bytes, TEXT, finished)
+        return finished.stderr
 
-    def assert_refuses(self, why, *args, status=1, **options):
-        """Checks that the command fails with this reason, and leaves no new file."""
-        before = set(os.listdir(self.folder))
-        done = larder_decrypt("-o", self.folder + "/out", *args, **options)
-        self.assertIn(why, done.stderr.decode())
-        self.assertEqual((done.returncode, set(os.listdir(self.folder))), (status, before))
+    def assert_refuses(self, reason, *args, exit_status=1, **options):
+        """Runs the command with the output file "out". It must fail, and leave no new file."""
+        files_before = set(os.listdir(self.folder))
+        finished = larder_decrypt("-o", self.folder + "/out", *args, exit_status=exit_status, **options)
+        self.assertIn(reason, finished.stderr)
+        self.assertEqual(set(os.listdir(self.folder)), files_before)
 
-    def test_the_independent_decrypter(self):
+    def test_the_independent_decrypter_reads_the_vector(self):
         self.assertEqual(decrypter.decrypt(KEY, NAME, STORED, LABEL), TEXT)
-        self.assertRaises(AssertionError, decrypter.decrypt, KEY, NAME, STORED[:-1] + b"?", LABEL)
 
-    def test_key_files(self):
-        encoded = base64.b64encode(KEY).decode()
+    def test_the_independent_decrypter_refuses_a_wrong_tag(self):
+        with self.assertRaises(AssertionError):
+            decrypter.decrypt(KEY, NAME, STORED[:-1] + b"?", LABEL)
 
-        # The key may be raw, base64 with or without padding, or hexadecimal on one or two lines.
-        for text in (KEY.decode(), encoded, encoded[:-1], KEY.hex().upper(), KEY.hex("\n", -30)):
-            for end, encoding in (("", "ascii"), ("\n", "ascii"), ("\r\n", "utf-8-sig"), ("\r\n", "utf-16"),
-                                  ("", "utf-16-be")):
-                self.assert_decrypts(self.write_file(), key=(text + end).encode(encoding))
+    def test_a_key_file_may_have_any_common_form_and_encoding(self):
+        in_base64 = base64.b64encode(KEY).decode()
+        forms = {
+            "raw": KEY.decode(),
+            "base64": in_base64,
+            "base64 without padding": in_base64[:-1],
+            "hexadecimal": KEY.hex().upper(),
+            "hexadecimal with a line break after 30 bytes": KEY.hex("\n", -30),
+        }
+        endings_and_encodings = [("", "ascii"), ("\n", "ascii"), ("\r\n", "utf-8-sig"), ("\r\n", "utf-16"),
+                                 ("", "utf-16-be")]
 
-        # None of these has 32 bytes in any of those forms.
-        for key in (b"", KEY[1:], KEY + b"x", KEY * 2, b"0" * 65, b"A" * 44):
-            self.assert_refuses("found no key", self.write_file(), key=key, status=2)
+        for form, text in forms.items():
+            for ending, encoding in endings_and_encodings:
+                with self.subTest(form, ending=ending, encoding=encoding):
+                    self.assert_decrypts(self.write_file(), key=(text + ending).encode(encoding))
 
-        # The second key is 32 raw bytes, although it looks like UTF-16 with a line break.
-        for key in (OTHER_KEY, b"\xff\xfe" + bytes(29) + b"\n"):
-            self.assert_refuses("the key or the name is wrong", self.write_file(), key=key)
+    def test_a_key_file_without_32_bytes_is_refused(self):
+        keys = {"empty": b"", "31 bytes": KEY[1:], "33 bytes": KEY + b"x", "64 bytes": KEY * 2,
+                "65 hexadecimal digits": b"0" * 65, "33 bytes in base64": b"A" * 44}
+        for case, key in keys.items():
+            with self.subTest(case):
+                self.assert_refuses("found no key", self.write_file(), key=key, exit_status=2)
+
+    def test_without_a_label_a_wrong_key_cannot_be_told_from_a_wrong_name(self):
+        self.assert_refuses("the key or the name is wrong", self.write_file(), key=OTHER_KEY)
+
+    def test_32_bytes_that_look_like_utf_16_are_taken_for_a_raw_key(self):
+        key = b"\xff\xfe" + bytes(29) + b"\n"
+        self.assert_refuses("the key or the name is wrong", self.write_file(), key=key)
+
+    def test_the_label_reveals_a_wrong_key(self):
         self.assert_refuses("another key", self.write_file(), "--label", LABEL, key=OTHER_KEY)
 
     def test_a_key_in_place_of_its_file_is_not_repeated(self):
+        path = self.write_file()
         for key in KEY.hex(), KEY.hex()[:-1], KEY.decode(), base64.b64encode(KEY).decode():
-            for args in [key], [self.write_file(), key], [key, self.write_file()]:
-                done = run_larder("decrypt", *args, exit_status=2)
-                self.assertNotIn(key[:16], done.output)
-            self.assertIn("not the key itself", done.stderr)
+            with self.subTest(key):
+                alone = run_larder("decrypt", key, exit_status=2)
+                after_the_file = run_larder("decrypt", path, key, exit_status=2)
+                before_the_file = run_larder("decrypt", key, path, exit_status=2)
 
-    def test_names(self):
-        # The name is found in a plain path, and in the path of a replica as larder or minikeyvalue names it,
-        # with a version's suffix, or without its two directories.
-        for name in (NAME, file_path(NAME), mkv_path(NAME), file_path(NAME, 17) + "v", file_path(NAME)[6:]):
-            path = self.write_file(name)
-            self.assert_decrypts(path)
-            self.assert_decrypts(path.name, "--label", LABEL, cwd=path.parent)
+                for finished in alone, after_the_file, before_the_file:
+                    self.assertNotIn(key[:16], finished.output)
+                self.assertIn("not the key itself", before_the_file.stderr)
 
+    def test_the_name_is_derived_from_the_path(self):
+        paths = {
+            "the name itself": NAME,
+            "a replica of larder": file_path(NAME),
+            "a replica of minikeyvalue": mkv_path(NAME),
+            "a replica of a version": file_path(NAME, generation=17) + "v",
+            "a replica without its two directories": file_path(NAME)[len("/xx/yy"):],
+        }
+        for case, relative_path in paths.items():
+            with self.subTest(case):
+                path = self.write_file(relative_path)
+                self.assert_decrypts(path)
+                self.assert_decrypts(path.name, "--label", LABEL, cwd=path.parent)
+
+    def test_a_renamed_file_needs_the_name_option(self):
         self.assert_refuses("--name", self.write_file("/renamed"))
-        self.assert_refuses("another name", self.write_file(), "--name", "photos/dog", "--label", LABEL)
-        for name in NAME[1:], "s3:/" + NAME:
-            self.assert_decrypts("-", "--name", name, input=STORED)
 
-    def test_only_the_label_shows_a_missing_part(self):
-        self.assertRegex(self.assert_decrypts(self.write_file()),
-                         "completeness is unverified.* 21 bytes, parts 1 7\n")
-        self.assertEqual(self.assert_decrypts(self.write_file(), "--label", LABEL + "\r\n"), "")
+    def test_the_label_reveals_a_wrong_name(self):
+        self.assert_refuses("another name", self.write_file(), "--name", "photos/dog", "--label", LABEL)
+
+    def test_standard_input_is_decrypted_with_the_given_name(self):
+        self.assert_decrypts("-", "--name", NAME.removeprefix("/"), data=STORED)
+        self.assert_decrypts("-", "--name", "s3:/" + NAME, data=STORED)
+
+    def test_without_a_label_the_command_warns_that_parts_may_be_missing(self):
+        warning = self.assert_decrypts(self.write_file())
+        self.assertRegex(warning, "completeness is unverified.* 21 bytes, parts 1 7\n")
+
+    def test_with_a_label_there_is_no_warning(self):
+        warning = self.assert_decrypts(self.write_file(), "--label", LABEL + "\r\n")
+        self.assertEqual(warning, "")
+
+    def test_an_invalid_label_is_refused(self):
         self.assert_refuses("--label must be", self.write_file(), "--label", "nonsense")
 
-        # The label can also come from either attribute of the file.
-        for attribute, value in ((FIELDS, f"Larder-Encrypted: {LABEL}\n"), ("user.larder-encrypted", LABEL)):
-            os.setxattr(self.write_file(), attribute, value.encode())
-            self.assertEqual(self.assert_decrypts(self.write_file()), "")
-            self.assertIn("unverified", self.assert_decrypts(self.write_file(), "--label", "none"))
-            self.assert_refuses("incomplete", self.write_file(stored=FIRST))
-            self.assert_refuses("altered", self.write_file(stored=LAST))
-            self.write_file().unlink()
+    def test_a_label_in_either_attribute_reveals_a_missing_part(self):
+        attributes = {HEADERS_ATTRIBUTE: f"Larder-Encrypted: {LABEL}\n", "user.larder-encrypted": LABEL}
+        for attribute, value in attributes.items():
+            path = self.write_file()
+            os.setxattr(path, attribute, value.encode())
 
-    def test_bad_files_without_a_label(self):
-        for stored, why in ((b"", "does not begin"), (TEXT * 9, "does not begin"), (FIRST[:56], "incomplete"),
-                            (STORED[:-1], "corrupt"), (STORED + b"\0", "continues"),
-                            (STORED * 2, "continues"), (LAST + FIRST, "continues")):
-            self.assert_refuses(why, self.write_file(stored=stored))
+            # The command uses the label, unless it is told to ignore it.
+            self.assertEqual(self.assert_decrypts(path), "")
+            self.assertIn("unverified", self.assert_decrypts(path, "--label", "none"))
+
+            # Rewriting the file keeps its attribute.
+            path.write_bytes(FIRST)
+            self.assert_refuses("incomplete", path)
+            path.write_bytes(LAST)
+            self.assert_refuses("altered", path)
+            path.unlink()
+
+    def test_bad_content_is_refused_even_without_a_label(self):
+        contents_and_reasons = {
+            "empty": (b"", "does not begin"),
+            "not encrypted": (TEXT * 9, "does not begin"),
+            "cut within the first frame": (FIRST[:56], "incomplete"),
+            "last byte missing": (STORED[:-1], "corrupt"),
+            "byte appended": (STORED + b"\0", "continues"),
+            "doubled": (STORED * 2, "continues"),
+            "parts swapped": (LAST + FIRST, "continues"),
+        }
+        for case, (stored, reason) in contents_and_reasons.items():
+            with self.subTest(case):
+                self.assert_refuses(reason, self.write_file(stored=stored))
+
+    def test_an_input_that_cannot_be_read_is_refused(self):
         self.assert_refuses("No such file", self.write_file(), self.folder + "/missing")
         self.assert_refuses("Is a directory", self.folder)
 
-    def test_fragments(self):
+    def test_each_data_fragment_is_needed_once_in_any_order(self):
         # With the code 2+1, the two data fragments are the halves of the 133 stored bytes.
-        one, two, parity = (self.write_file(f"{file_path(NAME)}.{number}of2+1", stored)
-                            for number, stored in enumerate((STORED[:67], STORED[67:], b"parity"), 1))
+        one = self.write_file(file_path(NAME) + ".1of2+1", STORED[:67])
+        two = self.write_file(file_path(NAME) + ".2of2+1", STORED[67:])
+        parity = self.write_file(file_path(NAME) + ".3of2+1", b"parity")
+
         self.assert_decrypts(parity, two, one)
         self.assert_refuses("fragment 2 is missing", one, parity)
         self.assert_refuses("given twice", one, two, one)
 
-    def test_outputs(self):
-        # assert_refuses() also writes to this file. A failure keeps its content, and a success replaces it.
-        output = self.write_file("/out", b"old")
+    def test_only_a_success_replaces_the_output_file(self):
+        output = self.write_file("/out", b"old")  # assert_refuses() names this file as the output too.
+
         self.assert_refuses("continues", self.write_file(stored=STORED + b"x"))
         self.assertEqual(output.read_bytes(), b"old")
-        self.assertEqual(larder_decrypt(self.write_file(), "-o", output).returncode, 0)
+
+        larder_decrypt(self.write_file(), "-o", output)
         self.assertEqual(output.read_bytes(), TEXT)
 
-        self.assert_refuses("also an input", self.write_file(), "-o", self.write_file())
+    def test_an_input_cannot_be_the_output(self):
+        path = self.write_file()
+        self.assert_refuses("also an input", path, "-o", path)
+
+    def test_a_full_disk_is_reported(self):
         self.assert_refuses("No space", self.write_file(), "-o", "/dev/full")
+
+    def test_a_terminal_cannot_be_the_output(self):
         screen, terminal = pty.openpty()
         with open(screen), open(terminal):
             self.assert_refuses("is a terminal", self.write_file(), "-o", "-", stdout=terminal)
 
 
 class Replicas(CiphertextTest):
-    def test_versions_with_a_long_name(self):
-        cluster = self.keyed_store()
+    def test_the_replicas_of_versions_with_a_long_name_are_decrypted(self):
+        cluster = self.start_sse_c_store()
         name = self.bucket + "/" + "é?" * 300
         document = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
         self.ok(self.s3.put(self.bucket, document, versioning=""))
-        values = [self.put_keyed(name, value) for value in (b"old", b"new")]
-        self.assertEqual([larder_decrypt(file.path).stdout for file in files_of(cluster, name)], values)
+        self.put_encrypted(name, b"old")
+        self.put_encrypted(name, b"new")
+
+        plaintexts = [larder_decrypt(file.path).stdout_bytes for file in files_of(cluster, name)]
+
+        self.assertEqual(plaintexts, [b"old", b"new"])

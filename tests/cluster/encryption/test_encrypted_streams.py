@@ -1,7 +1,7 @@
 """Encrypted transfers draw new salts, verify digests, survive stalls and aborts, and need little memory.
 
-sse_c_headers() returns the headers with which a client sends its own encryption key (SSE-C). Objects are encrypted in
-frames of FRAME_TEXT bytes, and PART has 5 MiB.
+Objects are encrypted with the client's key (SSE-C), in frames of FRAME_TEXT bytes. PART has 5 MiB. Each test
+has a store with one volume, and the unused key `self.object_key`.
 """
 import os
 import resource
@@ -20,7 +20,7 @@ PART_KEYS = "/admin/s3/p"  # The parts of open multipart uploads are stored unde
 
 class Streams(CiphertextTest):
     def setUp(self):
-        self.cluster = self.keyed_store("--threads=1")
+        self.cluster = self.start_sse_c_store("--threads=1")
         self.object_key = self.bucket + "/k"
 
     def files_below(self, prefix):
@@ -34,6 +34,10 @@ class Streams(CiphertextTest):
         wait_for("no file is left", lambda: not leftovers())
         self.expect(self.s3.head(self.object_key, sse_c_headers()), 404)
 
+    def copy_with_encryption(self, source, target):
+        headers = {**sse_c_headers(), **sse_c_headers(source=True)}
+        self.ok(self.s3.copy(source, target, headers))
+
     def stalled_download(self):
         """Returns a connection that has read only the first byte of the object's response."""
         connection = self.enterContext(Raw(self.s3.port, 60 * SLOW, rcvbuf=FRAME_TEXT))
@@ -42,36 +46,49 @@ class Streams(CiphertextTest):
         return connection
 
     def test_equal_uploads_have_distinct_salts(self):
-        part, salts = {"uploadId": self.begin_multipart(self.object_key, fields=sse_c_headers()), "partNumber": 1}, set()
+        key = self.object_key
+        upload = self.begin_multipart(key, fields=sse_c_headers())
+
+        salts = set()
         for _ in range(3):
-            self.ok(self.s3.put(self.object_key, b"same", sse_c_headers()))
-            self.ok(self.s3.put(self.object_key, b"same", sse_c_headers(), **part))
-            self.ok(self.s3.copy(self.object_key, self.object_key + "-copy",
-                                 {**sse_c_headers(), **sse_c_headers(source=True)}))
+            self.ok(self.s3.put(key, b"same", sse_c_headers()))
+            self.ok(self.s3.put(key, b"same", sse_c_headers(), uploadId=upload, partNumber=1))
+            self.copy_with_encryption(key, key + "-copy")
             self.cluster.settle()
-            salts |= {self.read(path)[SALT] for prefix in (self.object_key, PART_KEYS)
-                      for path in self.files_below(prefix)}
-        self.assertEqual(len(salts), 9)  # Each of the three rounds has stored an object, a part and a copy.
+            for path in self.files_below(key) + self.files_below(PART_KEYS):
+                salts.add(self.read(path)[SALT])
+
+        self.assertEqual(len(salts), 3 * 3)  # Each round has stored an object, a part and a copy.
 
     def test_a_wrong_digest_stores_nothing(self):
-        upload = self.begin_multipart(self.object_key, fields=sse_c_headers())
+        key = self.object_key
+        upload = self.begin_multipart(key, fields=sse_c_headers())
+        digest_lengths = {"Content-MD5": 16, "x-amz-checksum-crc32": 4, "x-amz-checksum-sha256": 32}
+
         for size in (0, 1, FRAME_TEXT, MIB + 1):
-            for header, length in (("Content-MD5", 16), ("x-amz-checksum-crc32", 4),
-                                   ("x-amz-checksum-sha256", 32)):
-                for query in ({}, {"uploadId": upload, "partNumber": 1}):
-                    fields = {**sse_c_headers(), header: b64(b"x" * length)}
-                    self.assert_s3_error(self.s3.put(self.object_key, PART[:size], fields, **query), 400, "BadDigest")
-        self.assertEqual(texts(self.ok(self.s3.get(self.object_key, sse_c_headers(), uploadId=upload)), "Part/Size"),
-                         [])
+            for header, length in digest_lengths.items():
+                with self.subTest(header, size=size):
+                    headers = {**sse_c_headers(), header: b64(b"x" * length)}
+                    as_object = self.s3.put(key, PART[:size], headers)
+                    self.assert_s3_error(as_object, 400, "BadDigest")
+                    as_part = self.s3.put(key, PART[:size], headers, uploadId=upload, partNumber=1)
+                    self.assert_s3_error(as_part, 400, "BadDigest")
+
+        listed_parts = self.ok(self.s3.get(key, sse_c_headers(), uploadId=upload))
+        self.assertEqual(texts(listed_parts, "Part/Size"), [])
         self.assert_nothing_is_stored()
 
     def test_a_copy_does_not_encrypt_a_wrong_replica(self):
         """The replica has the attributes of its content, so only the index's MD5 exposes it."""
-        right, wrong = self.bucket + "/right", self.bucket + "/wrong"
+        right = self.bucket + "/right"
+        wrong = self.bucket + "/wrong"
         for name in right, wrong:
             self.ok(self.s3.put(name, name.encode()))
         os.replace(files_of(self.cluster, wrong)[0].path, files_of(self.cluster, right)[0].path)
-        self.assertEqual(texts(self.s3.copy(right, self.object_key, sse_c_headers()), "ETag"), [])
+
+        response = self.s3.copy(right, self.object_key, sse_c_headers())
+
+        self.assertEqual(texts(response, "ETag"), [])  # Only a successful copy reports an ETag.
         self.assert_nothing_is_stored()
 
     def test_stalled_and_aborted_uploads(self):
@@ -89,8 +106,9 @@ class Streams(CiphertextTest):
             self.assert_same_bytes(self.s3.get(self.object_key + "-slow", sse_c_headers()).body, PART)
         self.assert_nothing_is_stored()
 
-    def test_a_volume_that_stalls_an_upload(self):
-        value, sent = PART * 6, 0
+    def test_an_upload_continues_after_the_volume_has_stalled(self):
+        value = PART * 6
+        sent = 0
         with self.s3.begin("PUT", self.object_key, value,
                            {**sse_c_headers(), "Expect": "100-continue"}) as connection:
             self.expect(connection.answer(), 100)
@@ -108,9 +126,12 @@ class Streams(CiphertextTest):
         self.assert_same_bytes(self.s3.get(self.object_key, sse_c_headers()).body, value)
 
     def test_stalled_and_aborted_downloads(self):
-        value = self.put_keyed(self.object_key, PART * 4)
+        value = self.put_encrypted(self.object_key, PART * 4)
         self.stalled_download().close()
-        slow, aborted, orphaned, _ = (self.stalled_download() for _ in range(4))
+        slow = self.stalled_download()
+        aborted = self.stalled_download()
+        orphaned = self.stalled_download()
+        self.stalled_download()  # This download stays open until the test ends.
 
         # Stalled downloads hold up no other download, and one of them can still finish.
         self.assert_same_bytes(self.s3.get(self.object_key, sse_c_headers()).body, value)
@@ -122,23 +143,29 @@ class Streams(CiphertextTest):
         body = self.ok(orphaned.answer()).body
         self.assert_same_bytes(body, value[:len(body)])
 
+    def master_peak_after_transfers(self, value):
+        """Uploads, copies and slowly downloads an object, and returns the master's peak memory."""
+        self.put_encrypted(self.object_key, value)
+        slow = self.stalled_download()
+        self.copy_with_encryption(self.object_key, self.object_key + "-copy")
+        self.assert_same_bytes(slow.answer().body, value)
+        return self.cluster.master.peak_memory()
+
     def test_memory_does_not_grow_with_the_object(self):
         if SANITIZED:
             self.skipTest("runs in builds without sanitizers, which hold on to freed memory")
+        large = PART * 16
+        allowance = 16 * MIB
 
         # An object that is 16 times larger barely raises the master's peak memory.
-        peaks = []
-        for value in (PART, PART * 16):
-            self.put_keyed(self.object_key, value)
-            slow = self.stalled_download()
-            self.ok(self.s3.copy(self.object_key, self.object_key + "-copy",
-                                 {**sse_c_headers(), **sse_c_headers(source=True)}))
-            self.assert_same_bytes(slow.answer().body, value)
-            peaks.append(self.cluster.master.peak_memory())
-        self.assertLess(peaks[1] - peaks[0], 16 * MIB)
+        small_peak = self.master_peak_after_transfers(PART)
+        large_peak = self.master_peak_after_transfers(large)
+        self.assertLess(large_peak - small_peak, allowance)
 
-        # The decrypt command handles the large object with only 16 MiB of memory.
+        # The decrypt command handles the large object within the allowance.
+        def limit_memory():
+            resource.setrlimit(resource.RLIMIT_DATA, (allowance, allowance))
+
         self.cluster.settle()
-        done = larder_decrypt(files_of(self.cluster, self.object_key)[0].path,
-                              preexec_fn=lambda: resource.setrlimit(resource.RLIMIT_DATA, (16 * MIB,) * 2))
-        self.assert_same_bytes(done.stdout, value, done.stderr)
+        finished = larder_decrypt(files_of(self.cluster, self.object_key)[0].path, preexec_fn=limit_memory)
+        self.assert_same_bytes(finished.stdout_bytes, large, finished.stderr)

@@ -1,7 +1,8 @@
 """No file, attribute, log, backup, index or etcd has an encrypted object's text, digests or key.
 
 The test uploads plain and encrypted objects in the same ways, and then searches everything that the store has
-written. The plain objects are the control, which shows that the search can find a leak.
+written. The plain objects are the control, which shows that the search can find a leak. The requests
+go to a follower, which "deposits" a large body: it sends the body straight to the volume servers.
 """
 import base64
 import hashlib
@@ -23,51 +24,91 @@ def digests(value):
 
 
 def spellings(secret):
-    """Returns the forms to search for. Four raw bytes are left out, because they would occur by chance."""
-    return [secret.hex().encode(), secret.hex().upper().encode(), base64.b64encode(secret).rstrip(b"="),
-            *([secret] if len(secret) > 4 else [])]
+    """Returns the forms to search for."""
+    forms = [secret.hex().encode(), secret.hex().upper().encode(), base64.b64encode(secret).rstrip(b"=")]
+    if len(secret) > 4:  # Four raw bytes would occur by chance.
+        forms.append(secret)
+    return forms
+
+
+def secrets_of(value, algorithm):
+    """Returns what could reveal an object, as pairs of a kind of secret and its bytes."""
+    sums = digests(value)
+    # The composite checksum of a multipart object is the checksum of its parts' checksums.
+    composite = digests(sums[algorithm])[algorithm]
+    return [("text", value[:30]), ("text", value[-30:]), *sums.items(), ("composite", composite)]
+
+
+def digest_headers(value, algorithm):
+    sums = digests(value)
+    return {"Content-MD5": b64(sums["md5"]), "x-amz-content-sha256": sums["sha256"].hex(),
+            "x-amz-checksum-" + algorithm: b64(sums[algorithm])}
+
+
+def kinds_found(secrets, data):
+    return {kind for kind, secret in secrets if any(spelling in data for spelling in spellings(secret))}
 
 
 class Leaks(CiphertextTest, DepositTest):
-    def upload_in_every_way(self, name, key):
-        """Uploads in every way, and returns pairs of a kind of secret and its bytes."""
-        secrets = []
+    # In these methods, `encryption` has the SSE-C headers, and is empty for a plain object.
 
-        # A "deposit" is large enough for the follower to send it straight to the volumes. An "open" multipart
-        # upload is never completed, and a "joined" one is.
-        for way, algorithm in (("small", "sha256"), ("small", "crc32"), ("deposit", "sha256"),
-                               ("open", "sha256"), ("joined", "sha256"), ("joined", "crc32")):
-            path = f"{self.bucket}/{name}-{way}-{algorithm}"
-            value = content(path, 100 if way == "small" else len(BODY))
-            sums, query = digests(value), {}
+    def send_wrong_body(self, path, value, encryption, **query):
+        """Sends other bytes with the MD5 of `value`, because a refused request must leave no trace either."""
+        headers = {**encryption, "Content-MD5": b64(digests(value)["md5"])}
+        self.assert_s3_error(self.s3.put(path, value[::-1], headers, **query), 400, "BadDigest")
 
-            # The composite checksum of a multipart object is the checksum of its parts' checksums.
-            secrets += [("text", value[:30]), ("text", value[-30:]), *sums.items(),
-                        ("composite", digests(sums[algorithm])[algorithm])]
-            fields = {**key, "Content-MD5": b64(sums["md5"]), "x-amz-content-sha256": sums["sha256"].hex(),
-                      "x-amz-checksum-" + algorithm: b64(sums[algorithm])}
+    def read_and_copy(self, path, value, algorithm, encryption):
+        response = self.ok(self.s3.get(path, {**encryption, "x-amz-checksum-mode": "ENABLED"}))
+        self.assert_same_bytes(response.body, value)
+        if encryption:
+            self.expect(self.s3.get(path, sse_c_headers(OTHER_KEY)), 403)
+            headers = {**sse_c_headers(source=True), **sse_c_headers(OTHER_KEY),
+                       "x-amz-checksum-algorithm": algorithm.upper()}
+            self.ok(self.s3.copy(path, path + "-copy", headers))
 
-            if way in ("open", "joined"):
-                upload = self.begin_multipart(path, fields={**key, "x-amz-checksum-algorithm": algorithm.upper()})
-                query = {"uploadId": upload, "partNumber": 1}
-            if way == "deposit":
-                with self.expecting_deposits(adopted=1):
-                    self.ok(self.s3.put(path, value, fields))
-            else:
-                tag = self.ok(self.s3.put(path, value, fields, **query)).headers["etag"]
+    def upload_small(self, prefix, algorithm, encryption):
+        path = f"{prefix}-small-{algorithm}"
+        value = content(path, size=100)
+        self.ok(self.s3.put(path, value, {**encryption, **digest_headers(value, algorithm)}))
+        self.send_wrong_body(path, value, encryption)
+        self.read_and_copy(path, value, algorithm, encryption)
+        return secrets_of(value, algorithm)
 
-            # Refused requests, reads and copies must leave no trace either.
-            self.assert_s3_error(self.s3.put(path, value[::-1], {**key, "Content-MD5": b64(sums["md5"])}, **query),
-                                 400, "BadDigest")
-            if way == "joined":
-                checksum = "<Checksum{0}>{1}</Checksum{0}>".format(algorithm.upper(), b64(sums[algorithm]))
-                self.join(path, upload, {1: f"<ETag>{tag}</ETag>{checksum}"}, key)
-            if way != "open":
-                self.assert_same_bytes(self.ok(self.s3.get(path, {**key, "x-amz-checksum-mode": "ENABLED"})).body, value)
-            if way != "open" and key:
-                self.expect(self.s3.get(path, sse_c_headers(OTHER_KEY)), 403)
-                self.ok(self.s3.copy(path, path + "-copy", {**sse_c_headers(source=True), **sse_c_headers(OTHER_KEY),
-                                                            "x-amz-checksum-algorithm": algorithm.upper()}))
+    def upload_as_deposit(self, prefix, algorithm, encryption):
+        path = f"{prefix}-deposit-{algorithm}"
+        value = content(path, size=len(BODY))
+        with self.expecting_deposits(adopted=1):
+            self.ok(self.s3.put(path, value, {**encryption, **digest_headers(value, algorithm)}))
+        self.send_wrong_body(path, value, encryption)
+        self.read_and_copy(path, value, algorithm, encryption)
+        return secrets_of(value, algorithm)
+
+    def upload_multipart(self, prefix, algorithm, encryption, *, completes):
+        path = f"{prefix}-{'joined' if completes else 'open'}-{algorithm}"
+        value = content(path, size=len(BODY))
+        headers = {**encryption, "x-amz-checksum-algorithm": algorithm.upper()}
+        upload = self.begin_multipart(path, fields=headers)
+
+        headers = {**encryption, **digest_headers(value, algorithm)}
+        part = self.ok(self.s3.put(path, value, headers, uploadId=upload, partNumber=1))
+        self.send_wrong_body(path, value, encryption, uploadId=upload, partNumber=1)
+
+        if completes:
+            element = "Checksum" + algorithm.upper()
+            checksum = f"<{element}>{b64(digests(value)[algorithm])}</{element}>"
+            parts = {1: f"<ETag>{part.headers['etag']}</ETag>{checksum}"}
+            self.complete_multipart(path, upload, parts, encryption)
+            self.read_and_copy(path, value, algorithm, encryption)
+        return secrets_of(value, algorithm)
+
+    def upload_in_every_way(self, prefix, encryption):
+        """Returns the secrets of all uploads."""
+        secrets = self.upload_small(prefix, "sha256", encryption)
+        secrets += self.upload_small(prefix, "crc32", encryption)
+        secrets += self.upload_as_deposit(prefix, "sha256", encryption)
+        secrets += self.upload_multipart(prefix, "sha256", encryption, completes=False)
+        secrets += self.upload_multipart(prefix, "sha256", encryption, completes=True)
+        secrets += self.upload_multipart(prefix, "crc32", encryption, completes=True)
         return secrets
 
     def contents(self, folder):
@@ -79,9 +120,8 @@ class Leaks(CiphertextTest, DepositTest):
 
     def test_nothing_is_found_except_of_a_plain_control(self):
         logs = self.enterContext(tempfile.TemporaryDirectory())
-        cluster = SecretMasters(["--client-keys", "--log-level=debug", "--access-log=all"],
-                                ["--log-level=debug"],
-                                volumes=1, subvolumes=1, start=False)
+        cluster = SecretMasters(master_options=["--client-keys", "--log-level=debug", "--access-log=all"],
+                                volume_options=["--log-level=debug"], volumes=1, subvolumes=1, start=False)
         self.addCleanup(cluster.close)
         for master in cluster.masters:
             master.argv += ["--access-log-dir", f"{logs}/{master.name}"]
@@ -90,8 +130,10 @@ class Leaks(CiphertextTest, DepositTest):
         self.use(cluster)
         self.await_deposits()
 
-        control, secrets = self.upload_in_every_way("plain", {}), self.upload_in_every_way("secret", sse_c_headers())
-        secrets += [("key", value) for key in (KEY, OTHER_KEY) for value in (key, digests(key)["md5"])]
+        control = self.upload_in_every_way(self.bucket + "/plain", encryption={})
+        secrets = self.upload_in_every_way(self.bucket + "/secret", encryption=sse_c_headers())
+        for key in KEY, OTHER_KEY:
+            secrets += [("key", key), ("key", digests(key)["md5"])]
         cluster.settle()
         self.backup(cluster)
 
@@ -99,16 +141,16 @@ class Leaks(CiphertextTest, DepositTest):
         places = {master.name: self.contents(master.dir) for master in cluster.masters}
         for server in cluster.servers():
             server.stop()
-        places.update({name: self.contents(cluster.path(name)) for name in os.listdir(cluster.dir)},
-                      access=self.contents(logs))
+        for name in os.listdir(cluster.dir):
+            places[name] = self.contents(cluster.path(name))
+        places["access"] = self.contents(logs)
 
-        def found(place, wanted):
-            return {kind for kind, secret in wanted
-                    if any(spelling in places[place] for spelling in spellings(secret))}
-        self.assertEqual({place: kinds for place in places if (kinds := found(place, secrets))}, {})
+        for place, data in places.items():
+            self.assertEqual(kinds_found(secrets, data), set(), place)
 
         # The same search finds the traces of the plain objects.
         for place in ("master1", "master2", "etcd1", "backup", "volume1"):
-            self.assertLessEqual({"md5", "sha256", "crc32", "composite"}, found(place, control), place)
-        self.assertIn("text", found("volume1", control))
+            found = kinds_found(control, places[place])
+            self.assertLessEqual({"md5", "sha256", "crc32", "composite"}, found, place)
+        self.assertIn("text", kinds_found(control, places["volume1"]))
         self.assertIn(b"secret-deposit", places["access"])  # The access log does cover the encrypted uploads.

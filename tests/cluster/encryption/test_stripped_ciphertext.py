@@ -1,7 +1,6 @@
 """While the master is down, a volume server does not serve an encrypted file that has lost its attributes.
 
-sse_c_headers() returns the headers with which a client sends its own encryption key (SSE-C). remove_attributes() removes the
-extended attributes of files, and url_of() returns a file's URL on its volume server.
+The objects are encrypted with the client's key (SSE-C). An extended attribute marks their files as such.
 """
 from client_keys import sse_c_headers
 from coded_recovery import Recovery
@@ -30,10 +29,14 @@ class WithoutMaster(Recovery):
         cluster = self.start_s3_store("--client-keys", volumes=1, subvolumes=2)
         self.ok(self.s3.put(self.bucket + "/k", TEXT, sse_c_headers()))
         self.ok(self.s3.put(self.bucket + "/plain", PLAIN_TEXT))
-        encrypted, plain = (files_of(cluster, self.bucket + name)[0] for name in ("/k", "/plain"))
+        encrypted = files_of(cluster, self.bucket + "/k")[0]
+        plain = files_of(cluster, self.bucket + "/plain")[0]
+
         cluster.master.stop()
         cluster.volumes[0].stop()
         remove_attributes(encrypted, plain)
         cluster.volumes[0].start()
+
+        # Only their content now tells the two files apart.
         self.expect(fetch("GET", url_of(cluster, encrypted), follow=False), 503)
         self.assertEqual(fetch("GET", url_of(cluster, plain)).body, PLAIN_TEXT)

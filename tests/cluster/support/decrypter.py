@@ -1,12 +1,32 @@
-"""Decrypts objects as larder-files(5) specifies under 'Encrypted objects', without larder's code."""
+"""Decrypts objects as larder-files(5) specifies under 'Encrypted objects', without larder's code.
+
+An encrypted file has one segment per part. A segment is a series of frames, and each frame consists of a
+header, ciphertext and an authentication tag. The label is the stored header Larder-Encrypted.
+"""
 import hashlib
 import hmac
 import re
 import struct
+from typing import NamedTuple
 
 from mc_admin import gcm
 
-HEAD = struct.Struct(">BBHI16s16s")
+HEADER_FORMAT = struct.Struct(">BBHI16s16s")
+TAG_SIZE = 16
+FULL_FRAME_LENGTH = 65536  # Every frame except a segment's last has this much ciphertext.
+
+
+class FrameHeader(NamedTuple):
+    version: int
+    is_last: int
+    part_number: int
+    length: int
+    object_id: bytes
+    salt: bytes
+
+
+def header_at(stored, offset):
+    return FrameHeader(*HEADER_FORMAT.unpack_from(stored, offset))
 
 
 def derive(secret, salt, purpose, context):
@@ -15,40 +35,58 @@ def derive(secret, salt, purpose, context):
     return hmac.digest(hmac.digest(salt, secret, "sha256"), info + b"\1", "sha256")
 
 
-def aes_gcm(key, position, data, head):
-    """gcm() takes the nonce in two pieces, as MinIO's messages have it."""
+def aes_gcm(key, position, data, header):
+    """Encrypts `data` with the frame's position as the nonce. Returns the result and its tag."""
     nonce = position.to_bytes(12, "big")
-    return gcm(key, bytes(33) + nonce[:8], int.from_bytes(nonce[8:], "little"), data, head)
+    # gcm() takes the nonce in two pieces, as MinIO's messages have it.
+    return gcm(key, bytes(33) + nonce[:8], int.from_bytes(nonce[8:], "little"), data, header)
 
 
-def split(stored):
+def split_into_segments(stored):
     """Returns a list of frames for each segment."""
-    segments, at = [[]], 0
-    while at < len(stored):
-        _, last, _, length, _, _ = HEAD.unpack_from(stored, at)
-        segments[-1].append(stored[at:at + length + 56])
-        at += length + 56
-        if last:
-            segments.append([])
-    assert at == len(stored) and not segments.pop() and segments, "the file is cut"
+    segments = []
+    frames = []
+    offset = 0
+    while offset < len(stored):
+        header = header_at(stored, offset)
+        frame_size = HEADER_FORMAT.size + header.length + TAG_SIZE
+        frames.append(stored[offset:offset + frame_size])
+        offset += frame_size
+        if header.is_last:
+            segments.append(frames)
+            frames = []
+
+    assert offset == len(stored), "the file ends within a frame"
+    assert not frames, "the file ends within a segment"
+    assert segments, "the file is empty"
     return segments
 
 
-def open_segment(key, name, object_id, frames):
-    """Returns a segment's part number and its text."""
-    _, _, part, _, _, salt = HEAD.unpack_from(frames[0])
-    segment_key, texts = derive(key, object_id + salt, b"larder frames 1", name), []
+def decrypt_segment(key, name, object_id, frames):
+    """Returns a segment's part number and its plaintext."""
+    first = header_at(frames[0], 0)
+    segment_key = derive(key, object_id + first.salt, b"larder frames 1", name)
+
+    plaintexts = []
     for position, frame in enumerate(frames):
-        head, ciphertext, last = frame[:40], frame[40:-16], position == len(frames) - 1
-        assert head == HEAD.pack(1, last, part, len(ciphertext) if last else 65536, object_id, salt)
-        assert ciphertext or not position
-        texts.append(aes_gcm(segment_key, position, ciphertext, head)[0])
-        assert aes_gcm(segment_key, position, texts[-1], head)[1] == frame[-16:], "a tag is wrong"
-    return part, b"".join(texts)
+        header = frame[:HEADER_FORMAT.size]
+        ciphertext = frame[HEADER_FORMAT.size:-TAG_SIZE]
+        is_last = position == len(frames) - 1
+        assert header_at(frame, 0) == FrameHeader(
+            version=1, is_last=is_last, part_number=first.part_number,
+            length=len(ciphertext) if is_last else FULL_FRAME_LENGTH, object_id=object_id, salt=first.salt)
+        assert ciphertext or position == 0, "only a segment's first frame may be empty"
+
+        # In GCM, encrypting the ciphertext yields the plaintext. Encrypting that again yields the tag.
+        plaintext, _ = aes_gcm(segment_key, position, ciphertext, header)
+        _, tag = aes_gcm(segment_key, position, plaintext, header)
+        assert tag == frame[-TAG_SIZE:], "a tag is wrong"
+        plaintexts.append(plaintext)
+    return first.part_number, b"".join(plaintexts)
 
 
 def parts_in(runs):
-    """Yields the number of each part, and its size or None."""
+    """Yields the number of each part, and its size or None. A run has the form [FIRST:]COUNT[xSIZE]."""
     part = 0
     for run in runs:
         first, count, size = re.fullmatch(r"(?:(\d+):)?(\d+)(?:x(\d+))?", run).groups()
@@ -58,20 +96,29 @@ def parts_in(runs):
 
 
 def decrypt(key, name, stored, label):
-    """Returns the text of an object, given its name, its file's bytes and its Larder-Encrypted header."""
-    version, object_id, check, digest, *joined = label.split(" ", 5)
-    name, object_id = name.encode(), bytes.fromhex(object_id)
-    assert (version, digest) == ("1", hashlib.sha256(name).hexdigest()[:16])
-    assert check == derive(key, object_id, b"larder check 1", b"").hex()
-    parts = [open_segment(key, name, object_id, frames) for frames in split(stored)]
-    plain, expected = b"".join(text for _, text in parts), [(0, None)]
-    if joined:
-        seal, layout = joined
+    """Returns the plaintext of an object, given its name, its file's bytes and its label."""
+    version, hex_id, key_check, name_digest, *multipart_words = label.split(" ", 5)
+    name = name.encode()
+    object_id = bytes.fromhex(hex_id)
+    assert version == "1"
+    assert name_digest == hashlib.sha256(name).hexdigest()[:16]
+    assert key_check == derive(key, object_id, b"larder check 1", b"").hex()
+
+    parts = [decrypt_segment(key, name, object_id, frames) for frames in split_into_segments(stored)]
+    plaintext = b"".join(text for _, text in parts)
+
+    # The label of a multipart object also has its layout, and a seal that authenticates the layout.
+    if multipart_words:
+        seal, layout = multipart_words
         layout_key = derive(key, object_id, b"larder layout 1", name)
         assert seal == derive(layout_key, object_id, b"larder seal 1", layout.encode()).hex()
-        total, *runs = layout.split(" ")
-        assert int(total) == len(plain)
-        expected = parts_in(runs)
-    for (part, text), (number, size) in zip(parts, expected, strict=True):
-        assert part == number and size in (None, len(text))
-    return plain
+        total_size, *runs = layout.split(" ")
+        assert int(total_size) == len(plaintext)
+        expected_parts = parts_in(runs)
+    else:
+        expected_parts = [(0, None)]  # The only segment has the part number 0, and any size.
+
+    for (number, text), (expected_number, expected_size) in zip(parts, expected_parts, strict=True):
+        assert number == expected_number
+        assert expected_size in (None, len(text))
+    return plaintext
