@@ -19,22 +19,31 @@ from s3 import texts
 from supervised import ServerTest
 from waiting import wait_for
 
-REMOTE = "rclone config create %s s3 provider=Other endpoint=%s access_key_id=%s secret_access_key=%s"
-REMOTES = [REMOTE % ("store", "STORE_URL", "reader", "READER_SECRET"),
-           REMOTE % ("offsite", "OFFSITE_URL", "writer", "WRITER_SECRET"),
-           "rclone config create vault crypt remote=offsite:copy password=PASSPHRASE --obscure"]
-SETTINGS = "LARDER_MASTER=MASTER_URLS\nLARDER_CREDENTIALS=/etc/larder/reader\n"
-SETTINGS += "LARDER_TLS_CA=/etc/larder/cas.pem\n"
+SETTINGS = """\
+LARDER_MASTER=MASTER_URLS
+LARDER_CREDENTIALS=/etc/larder/reader
+LARDER_TLS_CA=/etc/larder/cas.pem
+"""
 COPY = "rclone copy --metadata --no-unicode-normalization"
 CHECK = "rclone check --download --no-unicode-normalization"
 CHOOSE_TIME = "export RCLONE_CONFIG_OFFSITE_VERSION_AT=TIME"
-EQUAL = " 0 differences found"
 HEADERS = {"Content-Type": "application/x-ledger", "Cache-Control": "max-age=60", "x-amz-meta-owner": "Ann"}
 GZIPPED = "/files/page.js"
-OBJECTS = {"/photos/empty": b"", "/photos/2030/large": os.urandom(300000), "/files/deleted": b"confidential",
-           "/files/overwritten": b"confidential", GZIPPED: gzip.compress(b"script"),
-           "/photos/2030/may/small": b"small", "/photos/2030-drafts": b"draft",
-           **{"/files/" + name: name.encode() for name in [*ODD_NAMES, "\u00e9"] if len(name) < 100}}
+OBJECTS = {
+    "/photos/empty": b"",
+    "/photos/2030/large": os.urandom(300000),
+    "/photos/2030/may/small": b"small",
+    "/photos/2030-drafts": b"draft",
+    "/files/deleted": b"confidential",
+    "/files/overwritten": b"confidential",
+    GZIPPED: gzip.compress(b"script"),
+    **{"/files/" + name: name.encode() for name in [*ODD_NAMES, "\u00e9"] if len(name) < 100},
+}
+
+
+def command_to_create_remote(name, url, access_key, secret_key):
+    return (f"rclone config create {name} s3 provider=Other endpoint={url} "
+            f"access_key_id={access_key} secret_access_key={secret_key}")
 
 
 def headers_of(key):
@@ -60,171 +69,216 @@ class OffsiteTest(ServerTest):
         for unit in self.home.glob("package/usr/lib/systemd/system/larder-offsite*"):
             (self.home / unit.name).write_text(self.localize(unit.read_text()))
         # systemd-analyze names a unit only if it has a complaint.
-        self.assertNotIn("offsite",
-                         self.run_lines(["cd; systemd-analyze --man=no verify ./larder-offsite*"]).output)
+        verification = self.run_lines("cd", "systemd-analyze --man=no verify ./larder-offsite*")
+        self.assertNotIn("offsite", verification.output)
         (self.home / "offsite.env").write_text(self.localize(SETTINGS))
 
     def start_service(self, name):
         """Runs the unit's ExecStart with the unit's environment, but without systemd."""
-        unit = (self.home / f"{name}.service").read_text().replace("\\\n", " ")
-        unit = dict(re.findall(r"(?m)^(\w+)=(.*)", unit))
-        file = pathlib.Path(unit["EnvironmentFile"].lstrip("-"))
-        settings = unit["Environment"].split() + file.read_text().split()
-        env = {"HOME": str(self.home), "PATH": "/usr/bin:/bin", "LARDER_CONFIG_DIR": str(self.home),
-               **dict(setting.split("=") for setting in settings)}
+        unit_text = (self.home / f"{name}.service").read_text().replace("\\\n", " ")
+        unit = dict(re.findall(r"(?m)^(\w+)=(.*)", unit_text))
+        environment_file = pathlib.Path(unit["EnvironmentFile"].lstrip("-"))
+
+        env = {"HOME": str(self.home), "PATH": "/usr/bin:/bin", "LARDER_CONFIG_DIR": str(self.home)}
+        for setting in unit["Environment"].split() + environment_file.read_text().split():
+            variable, value = setting.split("=")
+            env[variable] = value
+
         argv = [string.Template(word).substitute(env) for word in unit["ExecStart"].split()]
         return Follower(self, argv, env, self.home / "stamp")
 
-    def run_lines(self, lines, machine=None, **options):
-        """Runs lines of shell. `larder` uses the machine's store."""
+    def run_lines(self, *lines, store=None, **options):
+        """Runs lines of shell, in which `larder` uses the given store."""
         script = self.localize("\n".join(lines))
         self.assertNotIn("systemctl", script)
         env = {"HOME": str(self.home), "PATH": BIN + ":/usr/bin:/bin", "LARDER_CONFIG_DIR": "",
-               "LARDER_STORE": str(machine.home) if machine else "",
+               "LARDER_STORE": str(store.home) if store else "",
                "SSL_CERT_FILE": str(self.home / "cas.pem")}
         return run_command("bash", "-ec", script, env=env, **options)
 
-    def create_key(self, lines, machine, url, secret):
-        """Runs lines that add an access key, and sets the placeholders named by `url` and `secret`."""
-        self.values[secret] = re.search(r"Secret key: +(\S+)", self.run_lines(lines, machine).output)[1]
-        self.values[url] = machine.settings["s3"]
+    def add_access_key(self, store, arguments):
+        """Returns the new secret key."""
+        added = self.run_lines("larder key add " + arguments, store=store)
+        return re.search(r"Secret key: +(\S+)", added.stdout)[1]
 
-    def contents(self, machine):
-        s3 = machine.s3()
-        keys = [f"/{bucket}/{key}" for bucket in texts(s3.request("GET", "/"), "Buckets/Bucket/Name")
-                for key in texts(s3.request("GET", "/" + bucket), "Contents/Key")]
-        return {key: self.expect(s3.request("GET", key), 200).body for key in keys}
+    def point_new_remote_at(self, store):
+        """Defines the remote new:, with an access key that may write."""
+        self.values["NEW_URL"] = store.settings["s3"]
+        self.values["RESTORER_SECRET"] = self.add_access_key(
+            store, "restorer --permissions read,write,ciphertext")
+        self.run_lines(command_to_create_remote("new", "NEW_URL", "restorer", "RESTORER_SECRET"),
+                       "rclone lsd new:")
 
-    def next_second(self):
+    def contents(self, store):
+        s3 = store.s3()
+        objects = {}
+        for bucket in texts(s3.get("/"), "Buckets/Bucket/Name"):
+            for name in texts(s3.get("/" + bucket), "Contents/Key"):
+                key = f"/{bucket}/{name}"
+                objects[key] = self.expect(s3.get(key), 200).body
+        return objects
+
+    def wait_for_next_second(self):
         """Returns a time that is after everything so far, and before everything that follows."""
         moment = int(time.time()) + 1
         wait_for("that time has passed", lambda: time.time() > moment + 1)
         return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(moment))
 
+    def wait_until_copied(self, service, source):
+        """Waits until the service has copied all changes so far. It writes /files/last to find out."""
+        service.wait_for_change(lambda: self.expect(source.s3().put("/files/last", b"x"), 200))
+
+    def assert_no_differences(self, finished):
+        """Checks the report of `rclone check`."""
+        self.assertIn(" 0 differences found", finished.stderr)
+
+    def assert_copy_equals_source(self):
+        self.assert_no_differences(self.run_lines(f"{CHECK} store: vault:"))
+
     def test_the_copy_survives_damage_to_the_store(self):
-        source, offsite, new = self.start_store(), self.start_store(), self.start_store()
-        self.home, self.values = offsite.root, {"PASSPHRASE": "for-this-test"}
-        self.values["MASTER_URLS"] = source.settings["master"]
-        (self.home / "cas.pem").write_text("".join((store.home / "security/ca.pem").read_text()
-                                                   for store in (source, offsite, new)))
+        """The steps share three stores and one copy, and each builds on the previous ones."""
+        source = self.start_store()
+        offsite = self.start_store()
+        new = self.start_store()
+        self.home = offsite.root
+        self.values = {"PASSPHRASE": "for-this-test", "MASTER_URLS": source.settings["master"]}
+        certificates = [(store.home / "security/ca.pem").read_text() for store in (source, offsite, new)]
+        (self.home / "cas.pem").write_text("".join(certificates))
         self.install_units()
+
         s3 = source.s3()
         for bucket in "/photos", "/files":
             self.expect(s3.request("PUT", bucket), 200)
         for key, body in OBJECTS.items():
-            self.expect(s3.request("PUT", key, body, headers_of(key)), 200)
+            self.expect(s3.put(key, body, headers_of(key)), 200)
 
-        # Set up the copy. It is complete and encrypted.
-        reader = ["larder key add reader --permissions read,ciphertext"]
-        writer = ["larder bucket copy --create --versioning on --expire-old 30d",
-                  "larder key add writer --bucket copy"]
-        check = [CHECK + " store: vault:"]
-        self.create_key(reader, source, "STORE_URL", "READER_SECRET")
-        self.create_key(writer, offsite, "OFFSITE_URL", "WRITER_SECRET")
-        self.run_lines([*REMOTES, "echo reader READER_SECRET read >/etc/larder/reader"])
+        # The continuous copy is complete and encrypted.
+        self.set_up_by_hand(source, offsite)
         service = self.start_service("larder-offsite")
         service.wait_for_stamp()
-        self.assertIn(EQUAL, self.run_lines(check).output)
+        self.assert_copy_equals_source()
         service.wait_for_change(
-            lambda: self.expect(s3.request("PUT", GZIPPED, OBJECTS[GZIPPED], headers_of(GZIPPED)), 200))
+            lambda: self.expect(s3.put(GZIPPED, OBJECTS[GZIPPED], headers_of(GZIPPED)), 200))
         copy = self.contents(offsite)
         self.assertEqual(len(copy), len(OBJECTS))
         self.assertNotRegex(repr(copy), "confidential|overwritten")
 
-        # An attacker damages the store, and the damage reaches the copy.
-        self.values["TIME"] = self.next_second()
-        self.expect(s3.request("DELETE", "/files/deleted"), 204)
-        self.expect(s3.request("PUT", "/files/overwritten", b"pay a ransom"), 200)
-        self.expect(s3.request("PUT", "/files/README", b"pay a ransom"), 200)
-        service.wait_for_change(lambda: self.expect(s3.request("PUT", "/files/last", b"x"), 200))
-        self.assertIn(EQUAL, self.run_lines(check).output)
-        self.assertEqual(service.comparisons(), 1)
+        # An attacker damages the store, and the damage reaches the copy without another full comparison.
+        self.values["TIME"] = self.wait_for_next_second()
+        self.expect(s3.delete("/files/deleted"), 204)
+        self.expect(s3.put("/files/overwritten", b"pay a ransom"), 200)
+        self.expect(s3.put("/files/README", b"pay a ransom"), 200)
+        self.wait_until_copied(service, source)
+        self.assert_copy_equals_source()
+        self.assertEqual(service.comparison_count(), 1)
 
-        self.restore_folder(source, service)
+        self.check_that_a_deleted_folder_is_restored(source, service)
 
-        # The nightly unit runs only while the continuous one does not.
-        restore = [COPY + " vault: new:", CHECK + " --one-way vault: new:"]
-        self.assertEqual(self.start_service("larder-offsite-nightly").exit_status(), 1)  # It gets no lock.
+        # The nightly unit gets no lock while the continuous unit runs.
+        self.start_service("larder-offsite-nightly").assert_exits(1)
         service.stop()
-        self.copy_at_night(source, check)
-        once = "larder follow --once --master=MASTER_URLS --credentials=/etc/larder/reader store: vault:"
-        self.assertIn("event=complete", self.run_lines([once]).output)
+        self.check_that_single_runs_complete_the_copy(source)
 
-        # A new store gets the objects as they were before the damage.
-        self.allow_writing(new)
-        self.assertIn(EQUAL, self.run_lines([CHOOSE_TIME, *restore]).output)
-        self.assertEqual(self.contents(new), OBJECTS)
-        for key in OBJECTS:
-            found = new.s3().request("HEAD", key).headers
-            self.assertEqual({name: found.get(name.lower()) for name in headers_of(key)}, headers_of(key))
+        self.check_that_a_new_store_is_restored(new, source)
+        self.check_that_missing_and_outdated_objects_are_restored(new)
+        self.check_that_offsite_setup_adopts_the_copy(source)
 
-        # Without a chosen time, the same commands add the current objects, and delete nothing.
-        self.run_lines(restore)
-        self.assertEqual(self.contents(new), {**OBJECTS, **self.contents(source)})
-        self.bring_back(new)
-        self.take_over(source)
+    def set_up_by_hand(self, source, offsite):
+        self.values["STORE_URL"] = source.settings["s3"]
+        self.values["READER_SECRET"] = self.add_access_key(source, "reader --permissions read,ciphertext")
 
-    def take_over(self, machine):
-        """`larder offsite setup` adopts the copy. It keeps the record that proves that the source is the
-        same store, so it may copy a deletion that happened since the last run."""
-        self.expect(machine.s3().request("DELETE", "/files/by-day"), 204)
-        setup = "LARDER_CONFIG_DIR=/etc/larder larder offsite setup vault: --nightly"
-        self.assertIn("add --take-over", self.run_lines([setup], machine, exit_status=FAILURE).output)
-        self.assertIn("0 objects copied, 1 deleted", self.run_lines([setup + " --take-over"], machine).output)
+        self.run_lines("larder bucket copy --create --versioning on --expire-old 30d", store=offsite)
+        self.values["OFFSITE_URL"] = offsite.settings["s3"]
+        self.values["WRITER_SECRET"] = self.add_access_key(offsite, "writer --bucket copy")
 
-        # The unit no longer needs the access key that was made by hand.
-        self.run_lines(["larder key remove reader", "echo x | larder put files/by-day"], machine)
-        job = self.start_service("larder-offsite-nightly")
-        self.assertEqual(job.exit_status(), 0, job.log())
-        self.assertEqual(self.run_lines(["rclone cat vault:files/by-day"]).output, "x\n")
+        self.run_lines(command_to_create_remote("store", "STORE_URL", "reader", "READER_SECRET"),
+                       command_to_create_remote("offsite", "OFFSITE_URL", "writer", "WRITER_SECRET"),
+                       "rclone config create vault crypt remote=offsite:copy password=PASSPHRASE --obscure",
+                       "echo reader READER_SECRET read >/etc/larder/reader")
 
-    def allow_writing(self, machine):
-        """Points the remote new: at the machine, with an access key that may write."""
-        add_key = ["larder key add restorer --permissions read,write,ciphertext"]
-        self.create_key(add_key, machine, "NEW_URL", "RESTORER_SECRET")
-        self.run_lines([REMOTE % ("new", "NEW_URL", "restorer", "RESTORER_SECRET"), "rclone lsd new:"])
+    def check_that_a_deleted_folder_is_restored(self, source, service):
+        s3 = source.s3()
+        # This neighbour has the folder's name as a prefix, and must stay deleted.
+        self.expect(s3.delete("/photos/2030-drafts"), 204)
+        before = self.contents(source)
+        self.run_lines("larder rm -r photos/2030/", store=source)
+        self.wait_until_copied(service, source)
+        self.assertNotIn("2030", self.run_lines("rclone lsf -R --files-only vault:").output)
 
-    def restore_folder(self, machine, service):
-        """Deletes a folder, and restores it from the copy as of TIME. Its neighbour must stay deleted."""
-        s3 = machine.s3()
-        self.expect(s3.request("DELETE", "/photos/2030-drafts"), 204)
-        before = self.contents(machine)
-        self.run_lines(["larder rm -r photos/2030/"], machine)
-        service.wait_for_change(lambda: self.expect(s3.request("PUT", "/files/last", b"x"), 200))
-        self.assertNotIn("2030", self.run_lines(["rclone lsf -R --files-only vault:"]).output)
-        self.allow_writing(machine)
-        choose_time = [CHOOSE_TIME, "rclone ls vault:photos/2030/"]
-        copy = [COPY + " --ignore-existing vault:photos/2030/ new:photos/2030/"]
-        check = [CHECK + " --one-way vault:photos/2030/ new:photos/2030/"]
-        said = self.run_lines(choose_time + copy + check).output
-        self.assertIn(" 5 may/small\n", said)
-        self.assertIn(EQUAL, said)
-        self.assertIn(" 2 matching files", said)
-        self.assertEqual(self.contents(machine), before)
-        self.assertEqual(s3.request("HEAD", "/photos/2030/large").headers["x-amz-meta-owner"], "Ann")
+        self.point_new_remote_at(source)
+        list_folder = "rclone ls vault:photos/2030/"
+        copy_folder = f"{COPY} --ignore-existing vault:photos/2030/ new:photos/2030/"
+        check_folder = f"{CHECK} --one-way vault:photos/2030/ new:photos/2030/"
+        restore = self.run_lines(CHOOSE_TIME, list_folder, copy_folder, check_folder)
+
+        self.assertIn(f" {len(b'small')} may/small\n", restore.stdout)
+        self.assert_no_differences(restore)
+        self.assertIn(" 2 matching files", restore.stderr)
+        self.assertEqual(self.contents(source), before)
+        self.assertEqual(s3.head("/photos/2030/large").headers["x-amz-meta-owner"], "Ann")
+
         # A second restore keeps an object that has been written since.
-        self.expect(s3.request("PUT", "/photos/2030/large", b"newer"), 200)
-        self.run_lines(choose_time + copy)
-        self.assertEqual(self.contents(machine), {**before, "/photos/2030/large": b"newer"})
+        self.expect(s3.put("/photos/2030/large", b"newer"), 200)
+        self.run_lines(CHOOSE_TIME, list_folder, copy_folder)
+        self.assertEqual(self.contents(source), {**before, "/photos/2030/large": b"newer"})
 
-    def copy_at_night(self, machine, check):
+    def check_that_single_runs_complete_the_copy(self, source):
         self.assertIn("\nRestart=on-failure\n", (self.home / "larder-offsite-nightly.service").read_text())
         self.assertIn("OnCalendar=03:00", (self.home / "larder-offsite-nightly.timer").read_text())
-        self.expect(machine.s3().request("PUT", "/files/by-day", b"x"), 200)
-        job = self.start_service("larder-offsite-nightly")
-        self.assertEqual(job.exit_status(), 0, job.log())
-        self.assertIn("event=complete", job.log())
-        self.assertIn(EQUAL, self.run_lines(check).output)
 
-    def bring_back(self, machine):
-        """Deletes one object and makes another outdated, and then restores both from the copy."""
-        before, s3 = self.contents(machine), machine.s3()
-        self.expect(s3.request("DELETE", "/photos/2030/large"), 204)
-        self.expect(s3.request("PUT", "/files/last", b"outdated"), 200)
-        copy_missing, find = [COPY + " --ignore-existing vault: new:"], CHECK + " --differ list vault: new:"
-        copy_listed = COPY + " --ignore-times --files-from-raw list vault: new:"
-        check = [CHECK + " --one-way vault: new:"]
-        self.run_lines(["cd", *copy_missing, find + " || test $? = 1"])  # It exits with 1 for a difference.
+        self.expect(source.s3().put("/files/by-day", b"x"), 200)
+        self.start_service("larder-offsite-nightly").assert_exits(0, "event=complete")
+        self.assert_copy_equals_source()
+
+        by_hand = self.run_lines(
+            "larder follow --once --master=MASTER_URLS --credentials=/etc/larder/reader store: vault:")
+        self.assertIn("event=complete", by_hand.stderr)
+
+    def check_that_a_new_store_is_restored(self, new, source):
+        self.point_new_remote_at(new)
+        restore = f"{COPY} vault: new:", f"{CHECK} --one-way vault: new:"
+
+        # The new store gets the objects and their headers as they were before the damage.
+        self.assert_no_differences(self.run_lines(CHOOSE_TIME, *restore))
+        self.assertEqual(self.contents(new), OBJECTS)
+        for key in OBJECTS:
+            found = new.s3().head(key).headers
+            for name, value in headers_of(key).items():
+                self.assertEqual(found.get(name.lower()), value, f"{name} of {key}")
+
+        # Without a chosen time, the same commands add the current objects, and delete nothing.
+        self.run_lines(*restore)
+        self.assertEqual(self.contents(new), {**OBJECTS, **self.contents(source)})
+
+    def check_that_missing_and_outdated_objects_are_restored(self, new):
+        before = self.contents(new)
+        self.expect(new.s3().delete("/photos/2030/large"), 204)
+        self.expect(new.s3().put("/files/last", b"outdated"), 200)
+
+        # The check exits with 1 for a difference, and writes the names that differ to the file `list`.
+        self.run_lines("cd",
+                       f"{COPY} --ignore-existing vault: new:",
+                       f"{CHECK} --differ list vault: new: || test $? = 1")
         self.assertEqual((self.home / "list").read_text(), "files/last\n")
-        self.assertIn(EQUAL, self.run_lines(["cd", copy_listed, *check]).output)
-        self.assertEqual(self.contents(machine), before)
+
+        restore = self.run_lines("cd",
+                                 f"{COPY} --ignore-times --files-from-raw list vault: new:",
+                                 f"{CHECK} --one-way vault: new:")
+        self.assert_no_differences(restore)
+        self.assertEqual(self.contents(new), before)
+
+    def check_that_offsite_setup_adopts_the_copy(self, source):
+        """The setup keeps the record that proves that the source is the same store, so it may copy a
+        deletion that happened since the last run."""
+        self.expect(source.s3().delete("/files/by-day"), 204)
+        setup = "LARDER_CONFIG_DIR=/etc/larder larder offsite setup vault: --nightly"
+
+        refusal = self.run_lines(setup, store=source, exit_status=FAILURE)
+        self.assertIn("add --take-over", refusal.stderr)
+        adoption = self.run_lines(setup + " --take-over", store=source)
+        self.assertIn("0 objects copied, 1 deleted", adoption.stdout)
+
+        # The unit no longer needs the access key that was made by hand.
+        self.run_lines("larder key remove reader", "echo x | larder put files/by-day", store=source)
+        self.start_service("larder-offsite-nightly").assert_exits(0)
+        self.assertEqual(self.run_lines("rclone cat vault:files/by-day").stdout, "x\n")

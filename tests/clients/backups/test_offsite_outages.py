@@ -23,12 +23,19 @@ from supervised import LARDER, ServerTest, objects
 from timing import real_timeouts
 from waiting import wait_for
 
-MINUTE, HOUR = 60, 3600
+MINUTE = 60
+HOUR = 3600
 ROOT_KEY = ["LARDER_ROOT_USER=owner", "LARDER_ROOT_PASSWORD=for-this-test"]
 
 
 def copied(target):
     return {f"/photos/{path.name}": path.read_bytes() for path in target.glob("photos/*")}
+
+
+def decode_token(token):
+    """Returns the JSON text that follows the token's prefix."""
+    _, _, encoded = token.partition(":")
+    return base64.b64decode(encoded).decode()
 
 
 def console_of(machine):
@@ -45,8 +52,11 @@ def zone_in_which_it_is(seconds_of_day):
 
 def awaits_next_attempt(service):
     """Returns whether `larder offsite run` has no child, and has chosen the time of its next attempt."""
-    task = pathlib.Path("/proc/{0}/task/{0}".format(service.process.pid))
-    return not (task / "children").read_text() and "State:\tS" in (task / "status").read_text()
+    pid = service.process.pid
+    task = pathlib.Path(f"/proc/{pid}/task/{pid}")
+    if (task / "children").read_text():
+        return False
+    return "State:\tS" in (task / "status").read_text()  # The process sleeps.
 
 
 @needs_rclone
@@ -57,9 +67,10 @@ class Night(ServerTest):
 
     def test_an_outage_at_three_costs_no_backup(self):
         """The copy's clock stays within the 15 minutes that the store tolerates in a signature."""
-        store, target = self.local_machine(), new_directory(self)
+        store = self.local_machine()
         store.start("a", env=ROOT_KEY)
-        self.fill(store, objects(2))
+        early_objects = self.fill(store, objects(2))
+        target = new_directory(self)
         host = Host(self)
         host.env["LARDER_STORE"] = str(store.home)
         host.larder("offsite", "setup", target, "--nightly")
@@ -71,32 +82,35 @@ class Night(ServerTest):
         service = Follower(self, [LARDER, "offsite", "run"], env, host.home / "stamp")
         self.await_attempt(service, "The copy is complete")
 
-        stored = self.fill(store, {"/photos/late": b"late"}) | objects(2)
+        # The attempt at 03:00 fails, because the store is down.
+        late_objects = self.fill(store, {"/photos/late": b"late"})
         store.stop()
         clock.shift(-3 * MINUTE)  # It is 03:00.
         self.await_attempt(service, "no master responds")
 
         store.start("a", env=ROOT_KEY)
-        self.assertEqual(copied(target), objects(2))
+        self.assertEqual(copied(target), early_objects)
+
         clock.shift(12 * MINUTE)  # It is 03:15, and a failed night is retried after 15 minutes.
         self.await_attempt(service, "The copy is complete", count=2)
         service.stop()
-        self.assertEqual(copied(target), stored)
+        self.assertEqual(copied(target), early_objects | late_objects)
 
 
 @needs_rclone
 @real_timeouts
 class LostLeader(FailoverTest):
-    def host_for(self, machine):
+    def token_from(self, machine):
         host = Host(self)
         host.env["LARDER_STORE"] = str(machine.home)
-        return host
+        return host.token()
 
     def report_missed_night(self, machine, token):
         """Reports a last success 31 hours ago. A nightly copy is overdue after 30 hours."""
-        fields = json.loads(base64.b64decode(token.partition(":")[2]))
+        fields = json.loads(decode_token(token))
+        authorization = basic(f"{fields['access_key']}:{fields['secret_key']}")
         url = f"{machine.url}/admin/offsite?name=usb&schedule=nightly&age={31 * HOUR}"
-        self.expect(fetch("PUT", url, b"", basic(f"{fields['access_key']}:{fields['secret_key']}")), 200)
+        self.expect(fetch("PUT", url, b"", authorization), 200)
 
     def await_metric(self, machine, overdue):
         line = f'larder_offsite_overdue{{copy="usb"}} {overdue}\n'.encode()
@@ -110,10 +124,14 @@ class LostLeader(FailoverTest):
     def test_the_other_machines_warn_and_serve_the_copies(self):
         # start_cluster() and assert_serves() write objects, and record them in `self.stored`.
         machines = self.start_cluster()
-        address = status(machines[0])["cluster"]["writer"]
-        leader, *others = sorted(machines, key=lambda machine: not machine.url.endswith(address))
-        site, target = Host(self), new_directory(self)
-        old_token = self.host_for(leader).token()
+        leader_address = status(machines[0])["cluster"]["writer"]
+        (leader,) = [machine for machine in machines if machine.url.endswith(leader_address)]
+        others = [machine for machine in machines if machine is not leader]
+
+        # Another site makes the copy, with a token from the leader.
+        site = Host(self)
+        target = new_directory(self)
+        old_token = self.token_from(leader)
         site.larder("offsite", "setup", target, "--nightly", "--name", "usb", data=old_token)
         self.report_missed_night(leader, old_token)
 
@@ -139,11 +157,12 @@ class LostLeader(FailoverTest):
                 self.await_metric(machine, overdue=0)
 
         with self.subTest("setup needs only two machines"):
-            token, target = self.host_for(others[1]).token(), new_directory(self)
+            token = self.token_from(others[1])
+            target = new_directory(self)
             output = Host(self).larder("offsite", "setup", target, "--name", "second", data=token)
             self.assertEqual(copied(target), self.stored)
             self.assertIn("The copy is complete", output)
             self.assertNotIn("will not show", output)
             self.await_status(others[0], "second (continuous) last succeeded")
             # The token also names the machine that is down.
-            self.assertIn(leader.url.encode(), base64.b64decode(token.partition(":")[2]))
+            self.assertIn(leader.url, decode_token(token))

@@ -4,6 +4,9 @@
 one. A *night* is one run of a nightly copy, and also the state of that run, which the target can keep. The
 copy's *history*, in ~/.local/state/larder, proves that the store is still the one that was copied. Without
 that proof, the copy withholds deletions.
+
+start_store() creates `self.store` with the objects `self.stored`, which are /photos/0 to /photos/2, and
+`self.host`, which runs commands on the store's machine and returns their output.
 """
 import base64
 import json
@@ -18,16 +21,20 @@ from offsite_drill import Host, needs_rclone, new_directory
 from supervised import LARDER, Endpoint, ServerTest, objects
 from tcp_relay import TcpRelay
 
-EARLIER = "dd3da6e7"  # This is a commit of release 1.6.0.
+RELEASE_1_6 = "dd3da6e7"  # This is a commit.
 ROOT_KEY = ["LARDER_ROOT_USER=owner", "LARDER_ROOT_PASSWORD=for-this-test"]
 NIGHT = r"(?m)^  (\d{4}-\S+Z)$"  # This is how `larder offsite status` lists a night that it has kept.
+S3_PORT_OFFSET = 10  # A test machine's S3 endpoint is this many ports above its master.
+READ_ONLY = {"GET": 200, "PUT": 403, "DELETE": 403}
+LOCKED_OUT = {"GET": 403, "PUT": 403, "DELETE": 403}
 
 
 class MisleadingRelay(TcpRelay):
     """Stands in front of a master, and replaces the direct S3 address in its responses with `wrong_url`."""
 
     def __init__(self, store, wrong_url):
-        self.wrong_url, self.has_misled = wrong_url, False
+        self.wrong_url = wrong_url
+        self.has_misled = False
         super().__init__(store.port, store.host)
 
     def on_response(self, connection, data):
@@ -40,14 +47,28 @@ class MisleadingRelay(TcpRelay):
 
 @needs_rclone
 class CopyTest(ServerTest):
-    """`host` is the store's machine. As in the service, only setup and restore are told the store."""
+    """As in the service, only setup and restore are told where the store is."""
 
     def start_store(self, *options, tls=True, program=LARDER):
         self.store = self.local_machine(tls=tls)
         self.store.program = program
         self.store.start("a", *options, env=ROOT_KEY if tls else [])
         self.stored = self.fill(self.store, objects(3))
-        self.host, self.target = Host(self), new_directory(self) / "copy"
+        self.host = Host(self)
+        self.target = new_directory(self) / "copy"
+
+    def rebuild_index(self):
+        """The new index has no record of the copy."""
+        self.store.stop()
+        self.store.run_larder("rebuild", "--yes")
+        self.store.start("a", env=ROOT_KEY)
+
+    def run_night_without_target(self):
+        """Runs a night that fails. A missing directory looks like a disk that is not mounted."""
+        elsewhere = self.target.with_name("away")
+        self.target.rename(elsewhere)
+        self.run_night(exit_status=1)
+        elsewhere.rename(self.target)
 
     def set_up_copy(self, *options, **how):
         return self.host.larder("offsite", "setup", self.target, "--store", self.store.home, *options, **how)
@@ -68,23 +89,22 @@ class CopyTest(ServerTest):
     def start_service(self):
         stamp = self.host.home / "stamp"
         service = Follower(self, [LARDER, "offsite", "run", "--stamp", stamp], self.host.env, stamp)
-        service.wait_for_stamp(1)
+        service.wait_for_stamp()
         return service
 
     def copied(self):
         return {f"/photos/{path.name}": path.read_bytes() for path in self.target.glob("photos/*")}
 
-    def change_store(self):
-        """Deletes one object, and adds another."""
-        oldest, new = next(iter(self.stored)), "/photos/" + os.urandom(4).hex()
+    def delete_one_object_and_add_another(self):
+        oldest = next(iter(self.stored))
+        new = "/photos/" + os.urandom(4).hex()
         self.store.run_larder("rm", oldest)
         self.store.run_larder("put", new, "-", data=b"new")
         del self.stored[oldest]
         self.stored[new] = b"new"
 
-    def assert_night_follows(self):
-        """Checks that the next nightly run copies a new change."""
-        self.change_store()
+    def assert_next_night_copies_a_change(self):
+        self.delete_one_object_and_add_another()
         self.run_night()
         self.assertEqual(self.copied(), self.stored)
 
@@ -94,10 +114,11 @@ class CopyTest(ServerTest):
         token = json.loads(base64.b64decode(text.partition(":")[2]))
         return token["access_key"], token["secret_key"]
 
-    def access_of(self, account):
-        """Returns the statuses that the account gets for a GET, a PUT and a DELETE."""
-        s3, key = Endpoint(self.store.settings["s3"], account), next(iter(self.stored))
-        return [s3.request(method, key).status for method in ("GET", "PUT", "DELETE")]
+    def statuses_for(self, account):
+        """Returns the status that the account gets for each method on an object."""
+        s3 = Endpoint(self.store.settings["s3"], account)
+        key = next(iter(self.stored))
+        return {method: s3.request(method, key).status for method in ("GET", "PUT", "DELETE")}
 
     def rotate_all(self):
         """Replaces the secret keys of the store's access keys, and returns the output."""
@@ -108,37 +129,49 @@ class Credentials(CopyTest):
     def test_a_rotation_locks_out_only_the_copy_at_another_site(self):
         self.start_store()
         self.set_up_copy("--nightly", "--name", "usb")
-        leaked, site = self.saved_key(), Host(self)
-        site.larder("offsite", "setup", site.home / "copy", "--nightly", "--name", "far",
-                    data=self.store.run_larder("offsite", "token").stdout)
+        access_key, leaked_secret_key = self.saved_key()
+        site = Host(self)
+        token = self.store.run_larder("offsite", "token").stdout
+        site.larder("offsite", "setup", site.home / "copy", "--nightly", "--name", "far", data=token)
+
+        output = self.rotate_all()
+        self.assertRegex(output, r"copies are locked out.*: far\.")
 
         # The copy on the store's own machine gets a new secret key for the same read-only access key.
-        self.assertRegex(self.rotate_all(), r"copies are locked out.*: far\.")
-        self.assert_night_follows()
-        self.assertEqual(self.saved_key()[0], leaked[0])
-        self.assertEqual(self.access_of(self.saved_key()), [200, 403, 403])
-        self.assertEqual(self.access_of(leaked), [403, 403, 403])
+        self.assert_next_night_copies_a_change()
+        renewed_access_key, new_secret_key = self.saved_key()
+        self.assertEqual(renewed_access_key, access_key)
+        self.assertEqual(self.statuses_for((access_key, new_secret_key)), READ_ONLY)
+        self.assertEqual(self.statuses_for((access_key, leaked_secret_key)), LOCKED_OUT)
 
         # The other site's own store must not take the place of the store that it copies.
         site.start_store()
         self.assertIn("get a new token", site.larder("offsite", "run", "--once", exit_status=1))
         self.assertNotIn("offsite-", site.larder("key", "list"))
 
-    def test_an_access_key_that_is_disabled_or_can_write_is_not_renewed(self):
+    def assert_not_renewed_after(self, *changes):
+        """Changes the copy's access key with these options of `larder key add`, and then rotates it."""
         self.start_store()
         self.set_up_copy("--nightly")
-        saved = self.saved_key()
+        access_key, secret_key = self.saved_key()
+        self.store.run_larder("key", "add", access_key, "--update", *changes)
 
-        for change in ["--status", "disabled"], ["--status", "enabled", "--permissions", "read,write"]:
-            self.store.run_larder("key", "add", saved[0], "--update", *change)
-            self.rotate_all()
-            self.run_night(exit_status=1)
-            self.assertEqual(self.saved_key(), saved)
+        self.rotate_all()
+
+        self.run_night(exit_status=1)
+        self.assertEqual(self.saved_key(), (access_key, secret_key))
+
+    def test_a_disabled_access_key_is_not_renewed(self):
+        self.assert_not_renewed_after("--status", "disabled")
+
+    def test_an_access_key_that_can_write_is_not_renewed(self):
+        self.assert_not_renewed_after("--status", "enabled", "--permissions", "read,write")
 
     def test_a_removed_access_key_stays_removed_and_the_store_warns(self):
         self.start_store()
         self.set_up_copy("--nightly")
-        self.store.run_larder("key", "remove", self.saved_key()[0])
+        access_key, _ = self.saved_key()
+        self.store.run_larder("key", "remove", access_key)
 
         self.assertIn("Run 'larder offsite setup'", self.run_night(exit_status=1))
         self.assertNotIn("offsite-", self.store.run_larder("key", "list").output)
@@ -156,14 +189,15 @@ class Credentials(CopyTest):
         (self.host.home / "password").write_text("for-this-test")
         self.store.start("a", "--tls", "--root-user", "owner",
                          "--root-password-file", self.host.home / "password")
-        self.change_store()
+        self.delete_one_object_and_add_another()
         service.wait("the copy continues", lambda: service.log().count("The copy is complete") == 2)
         names = sorted(map(os.path.basename, self.stored))
         service.wait("the copy has the change", lambda: sorted(os.listdir(self.target / "photos")) == names)
         service.stop()
 
-        self.assertEqual(self.access_of(self.saved_key()), [200, 403, 403])
-        self.assertTrue(json.loads((self.target / "@larder/copy.json").read_text())["needs_keys"])
+        self.assertEqual(self.statuses_for(self.saved_key()), READ_ONLY)
+        marker = json.loads((self.target / "@larder/copy.json").read_text())
+        self.assertTrue(marker["needs_keys"])
 
 
 class Addresses(CopyTest):
@@ -179,13 +213,12 @@ class Addresses(CopyTest):
     def test_the_proxy_is_used_if_the_direct_address_leads_to_another_store(self):
         """The stores have no TLS, so that a relay can replace the address."""
         self.start_store(tls=False)
-        # A test machine's S3 endpoint is ten ports above its master.
-        proxy = self.enterContext(TcpRelay(self.store.port + 10, self.store.host))
+        proxy = self.enterContext(TcpRelay(self.store.port + S3_PORT_OFFSET, self.store.host))
         self.store.restart("a", "--s3-url", proxy.url)
 
         other = Host(self).start_open_store().server
         self.fill(other, {key: b"of the other store" for key in self.stored})
-        other_s3 = self.enterContext(TcpRelay(other.port + 10, other.host))
+        other_s3 = self.enterContext(TcpRelay(other.port + S3_PORT_OFFSET, other.host))
 
         master = self.enterContext(MisleadingRelay(self.store, wrong_url=other_s3.url))
         self.host.larder("offsite", "setup", self.target, "--nightly", "--master", master.url)
@@ -194,31 +227,36 @@ class Addresses(CopyTest):
 
 
 class Status(CopyTest):
+    def test_a_successful_setup_prints_no_log_lines(self):
+        self.start_store()
+
+        output = self.set_up_copy("--nightly", "--name", "usb")
+
+        self.assertNotIn("event=", output)
+
     def test_a_failed_night_shows_until_the_next_success(self):
         self.start_store()
-        self.assertNotIn("event=", self.set_up_copy("--nightly", "--name", "usb"))
+        self.set_up_copy("--nightly", "--name", "usb")
 
-        # A missing directory looks like a disk that is not mounted.
-        self.target.rename(self.target.with_name("away"))
-        self.run_night(exit_status=1)
-        self.target.with_name("away").rename(self.target)
+        self.run_night_without_target()
         self.assertRegex(self.copy_status(exit_status=1), "(?s)Result: +FAILED.*not mounted")
         self.assertRegex(self.store_status(), "warning: the offsite copy usb .*last attempt failed")
-        self.assertIn(b'larder_offsite_failing{copy="usb"} 1',
-                      self.store.request("GET", "/admin/metrics").body)
+        metrics = self.store.request("GET", "/admin/metrics").body
+        self.assertIn(b'larder_offsite_failing{copy="usb"} 1', metrics)
 
         self.run_night()
         self.assertRegex(self.copy_status(), "Result: +complete")
         self.assertNotIn("attempt failed", self.store_status())
 
-        # A failure also shows if the index has forgotten the copy.
-        self.store.stop()
-        self.store.run_larder("rebuild", "--yes")
-        self.store.start("a", env=ROOT_KEY)
+    def test_a_failed_night_shows_even_if_the_index_has_forgotten_the_copy(self):
+        self.start_store()
+        self.set_up_copy("--nightly", "--name", "usb")
+        self.run_night()
+        self.rebuild_index()
         self.assertRegex(self.copy_status(exit_status=1), "(?s)no record of this copy.*offsite run --once")
 
-        self.target.rename(self.target.with_name("away"))
-        self.run_night(exit_status=1)
+        self.run_night_without_target()
+
         self.assertRegex(self.store_status(), "warning: the offsite copy usb .*last attempt failed")
 
     def test_a_continuous_copy_shows_what_it_withholds(self):
@@ -235,13 +273,15 @@ class Status(CopyTest):
         self.assertRegex(self.copy_status(exit_status=1), "deletions_withheld.*--allow-deletions 1")
 
         # The errors of an outage disappear when it ends, and the advice stays.
-        outage, outcome = "check the history of SOURCE", next(self.host.home.rglob("offsite.outcome"))
+        outage = "check the history of SOURCE"
+        outcome = next(self.host.home.rglob("offsite.outcome"))  # This file has the last attempt's errors.
         self.store.stop()
         service.wait("the outage is recorded", lambda: outage in outcome.read_text())
         self.store.start("a", env=ROOT_KEY)
         service.wait("the outage is forgotten", lambda: outage not in outcome.read_text())
         service.wait("the advice is back", lambda: "--allow-deletions 1" in outcome.read_text())
 
+        # When the store has the object again, nothing is left to withhold.
         self.fill(self.store, {"/photos/2": self.stored["/photos/2"]})
         service.wait("the warning ends", lambda: "attempt failed" not in self.store_status())
         service.stop()
@@ -251,19 +291,26 @@ class Status(CopyTest):
         self.set_up_copy("--name", "usb")
         service = self.start_service()
 
-        self.store.stop()
-        self.store.run_larder("rebuild", "--yes")
-        self.store.start("a", env=ROOT_KEY)
+        self.rebuild_index()
+
         service.wait("the copy reports", lambda: "last succeeded" in self.store_status())
         service.stop()
 
-    def test_only_keep_changes_the_period(self):
+    def test_a_period_without_a_unit_does_not_mean_days(self):
         self.start_store()
-        # A number without a unit does not mean days.
-        self.assertIn("less than a day", self.set_up_copy("--keep", "30", exit_status=2))
-        self.assertIn("each night for 90 days", self.set_up_copy("--nightly", "--keep", "90d"))
-        # A later setup without --keep leaves the period unchanged.
-        self.assertIn("each night for 90 days", self.set_up_copy("--nightly"))
+
+        output = self.set_up_copy("--keep", "30", exit_status=2)
+
+        self.assertIn("less than a day", output)
+
+    def test_a_later_setup_without_keep_leaves_the_period_unchanged(self):
+        self.start_store()
+
+        first_output = self.set_up_copy("--nightly", "--keep", "90d")
+        later_output = self.set_up_copy("--nightly")
+
+        self.assertIn("each night for 90 days", first_output)
+        self.assertIn("each night for 90 days", later_output)
 
     def test_a_mistake_in_the_configuration_is_located(self):
         self.host = Host(self)
@@ -283,16 +330,22 @@ class Status(CopyTest):
 
 
 class Export(CopyTest):
-    def test_the_access_keys_go_to_a_pipe_but_not_to_a_redirection(self):
+    def setUp(self):
+        super().setUp()
         self.start_store()
         self.store.run_larder("key", "add", "app")
         self.host.env["LARDER_STORE"] = str(self.store.home)
 
+    def test_the_access_keys_can_be_exported_to_a_pipe(self):
         for line in "key export - | cat", "key export >(cat)":
             export = self.host.run("bash", "-c", f"{LARDER} {line}")
-            self.assertIn("1 already present", self.host.larder("key", "import", "-", data=export))
-        self.assertIn("not a pipe",
-                      self.host.run("bash", "-c", f"{LARDER} key export - >~/keys", exit_status=1))
+            output = self.host.larder("key", "import", "-", data=export)
+            self.assertIn("1 already present", output)
+
+    def test_an_export_to_a_redirection_is_refused(self):
+        """Others might be able to read a file that the shell has created."""
+        output = self.host.run("bash", "-c", f"{LARDER} key export - >~/keys", exit_status=1)
+        self.assertIn("not a pipe", output)
 
 
 class TwoDisks(CopyTest):
@@ -319,15 +372,18 @@ class TwoDisks(CopyTest):
         A disk's seal repeats the history, and proves that the disk is unchanged since its last night.
         """
         with open("/proc/sys/kernel/random/boot_id") as file:
-            boot, earlier = file.read().strip(), os.urandom(8).hex()
+            this_boot = file.read().strip()
+        earlier_boot = os.urandom(8).hex()
         histories = (self.host.home / ".local/state/larder").glob("follow-*")
-        for file in *histories, *(disk / "copy/@larder/seal" for disk in self.disks):
-            file.write_text(file.read_text().replace(boot, earlier))
+        seals = [disk / "copy/@larder/seal" for disk in self.disks]
+        for file in *histories, *seals:
+            file.write_text(file.read_text().replace(this_boot, earlier_boot))
 
         self.store.stop()
         self.store.start("a", env=ROOT_KEY)
 
     def set_up_disks(self, *options):
+        """Starts the store, and sets up the copy on both of `self.disks`. The second stays plugged in."""
         self.disks = self.new_disk(), self.new_disk()
         self.start_store()
         self.addCleanup(self.unplug)
@@ -337,21 +393,28 @@ class TwoDisks(CopyTest):
 
     def test_they_take_turns_across_reboots(self):
         self.set_up_disks("--nightly")
-        for disk in *self.disks, self.disks[0]:
+        first, second = self.disks
+
+        for disk in first, second, first:
             self.reboot()
             self.plug(disk)
-            self.assert_night_follows()
+            self.assert_next_night_copies_a_change()
 
+    def test_a_setup_without_either_disk_is_refused(self):
+        self.set_up_disks("--nightly")
         self.unplug()
-        self.assertIn("not mounted", self.set_up_copy("--nightly", exit_status=1))
+
+        output = self.set_up_copy("--nightly", exit_status=1)
+
+        self.assertIn("not mounted", output)
 
     def test_a_continuous_copy_notices_the_exchange(self):
         self.set_up_disks()
-        self.change_store()
+        self.delete_one_object_and_add_another()
         service = self.start_service()
 
         self.plug(self.disks[0])
-        self.change_store()
+        self.delete_one_object_and_add_another()
         service.wait("the other disk is complete", lambda: service.log().count("The copy is complete") == 2)
         service.stop()
         self.assertEqual(self.copied(), self.stored)
@@ -359,7 +422,7 @@ class TwoDisks(CopyTest):
 
 class Upgrade(CopyTest):
     def test_a_copy_of_the_earlier_release_continues_and_restores(self):
-        earlier = build_release(EARLIER) + "/larder"
+        earlier = build_release(RELEASE_1_6) + "/larder"
         self.start_store(program=earlier)
         (self.host.home / "server.conf").write_text(f"dir = {self.store.home}\n")
         self.host.run(earlier, "offsite", "setup", self.target, "--nightly")
@@ -374,16 +437,19 @@ class Upgrade(CopyTest):
 
         with self.subTest("it keeps its history, and survives a rotation"):
             self.rotate_all()
-            self.assert_night_follows()
+            self.assert_next_night_copies_a_change()
 
         with self.subTest("it keeps nights only when asked"):
             self.set_up_copy("--nightly")
             self.assertEqual(list(self.target.glob("@larder/nights/*")), [])
+
+            # The status advises a command that turns the nights on.
             advice = re.search("run: larder (.*)", self.copy_status())[1]
             self.host.larder(*advice.replace("TARGET", str(self.target)).split())
 
-            before, night = dict(self.stored), re.findall(NIGHT, self.copy_status())[-1]
-            self.assert_night_follows()
+            before = dict(self.stored)
+            night = re.findall(NIGHT, self.copy_status())[-1]
+            self.assert_next_night_copies_a_change()
             self.restore("--at", night)
             for key, content in before.items():
                 self.assertEqual(self.store.run_larder("get", key).stdout_bytes, content)
