@@ -8,7 +8,7 @@ from client_store import MIB, ClientTest, random_bytes
 ADDED_MEMORY_MAX = 48 * MIB  # A transfer may raise a server's peak memory by this much.
 
 
-def crc(stream):
+def crc32_of(stream):
     total = 0
     while block := stream.read(MIB):
         total = zlib.crc32(block, total)
@@ -23,37 +23,62 @@ class LargeTest(ClientTest):
         with mock.patch.dict(os.environ, TMPDIR="/var/tmp"):  # On Debian 13, /tmp is in memory.
             super().setUpClass()
 
-    def round_trip(self, size, upload):
-        """Stores a file with upload(), checks its download, and limits the growth of each server's memory."""
-        before = {server: server.peak_memory() for server in self.cluster.servers()}
-        s3, target = self.cluster.boto3(read_timeout=600), {"Bucket": self.bucket, "Key": "large"}
-        s3.create_bucket(Bucket=self.bucket)
-        with open(self.home / "large", "w+b") as file:  # The file is mostly holes, and each MiB differs.
+    def setUp(self):
+        super().setUp()
+        self.s3 = self.cluster.boto3(read_timeout=600)
+
+    def write_sparse_file(self, size):
+        """Returns the path of a new file that is mostly holes, and in which each MiB differs."""
+        path = self.home / "large"
+        with open(path, "wb") as file:
             for number in range(size // MIB):
-                os.pwrite(file.fileno(), random_bytes(1000 + number), number * MIB)
+                file.seek(number * MIB)
+                file.write(random_bytes(1000 + number))  # Each length gives other bytes.
             file.truncate(size)
-            expected = crc(file)
-        upload(s3, file.name, target)
-        response = s3.get_object(**target)
-        self.assertEqual((response["ContentLength"], crc(response["Body"])), (size, expected))
-        for server, idle in before.items():
-            added = server.peak_memory() - idle
+        return path
+
+    def peak_memory_by_server(self):
+        return {server: server.peak_memory() for server in self.cluster.servers()}
+
+    def assert_download_equals_file(self, key, path):
+        with open(path, "rb") as file:
+            expected_crc = crc32_of(file)
+
+        response = self.s3.get_object(Bucket=self.bucket, Key=key)
+        self.assertEqual(response["ContentLength"], path.stat().st_size)
+        self.assertEqual(crc32_of(response["Body"]), expected_crc)
+
+    def assert_little_memory_added(self, peaks_before):
+        for server, peak_before in peaks_before.items():
+            added = server.peak_memory() - peak_before
             print("%s: %.1f MiB more" % (server.name, added / MIB))
             self.assertLessEqual(added, ADDED_MEMORY_MAX, server.name)
 
 
 class Plain(LargeTest):
-    def test_a_gibibyte_in_parts(self):
-        self.round_trip(1024 * MIB, lambda s3, path, target: s3.upload_file(path, **target))
+    def test_a_multipart_upload_of_a_gibibyte_needs_little_memory(self):
+        peaks_before = self.peak_memory_by_server()
+        self.s3.create_bucket(Bucket=self.bucket)
+        path = self.write_sparse_file(1024 * MIB)
+
+        self.s3.upload_file(str(path), Bucket=self.bucket, Key="large")
+
+        self.assert_download_equals_file("large", path)
+        self.assert_little_memory_added(peaks_before)
 
 
 class Tls(LargeTest):
     TLS = True
 
-    def test_one_piece_and_its_copy(self):
-        def upload(s3, path, target):
-            original = {**target, "Key": "original"}
-            with open(path, "rb") as file:
-                s3.put_object(**original, Body=file)
-            s3.copy_object(**target, CopySource=original)
-        self.round_trip(128 * MIB, upload)
+    def test_a_single_large_put_and_its_copy_need_little_memory(self):
+        peaks_before = self.peak_memory_by_server()
+        self.s3.create_bucket(Bucket=self.bucket)
+        path = self.write_sparse_file(128 * MIB)
+
+        with open(path, "rb") as file:
+            self.s3.put_object(Bucket=self.bucket, Key="original", Body=file)
+        self.s3.copy_object(Bucket=self.bucket, Key="large",
+                            CopySource={"Bucket": self.bucket, "Key": "original"})
+
+        self.assert_download_equals_file("large", path)
+        self.assert_little_memory_added(peaks_before)

@@ -1,4 +1,5 @@
 """Lifecycle rules and the headers that report them, as boto3 and aws use them."""
+import contextlib
 import datetime
 import email.utils
 import json
@@ -6,7 +7,8 @@ import json
 from client_store import ClientTest
 
 TAG = {"Key": "a", "Value": "1"}
-ABORT = {"DaysAfterInitiation": 2}
+ABORT_AFTER_2_DAYS = {"DaysAfterInitiation": 2}
+RULES_MAX = 1000
 
 
 def rule(**changes):
@@ -20,11 +22,57 @@ def midnight_after(time, days):
     return (time + datetime.timedelta(days + 1)).replace(hour=0, minute=0, second=0, microsecond=0)
 
 
+# For each error code, these are the rules that must get it.
+INVALID_RULES = {
+    "MalformedXML": {
+        "a status in lower case": rule(Status="enabled"),
+        "no status": rule(Status=None),
+        "both a Prefix and a Filter": rule(Prefix="both"),
+        "neither a Prefix nor a Filter": rule(Filter=None),
+        "two conditions without an And": rule(Filter={"Prefix": "p", "Tag": TAG}),
+        "a tag without a value": rule(Filter={"Tag": {"Key": "a"}}),
+        "an empty expiration": rule(Expiration={}),
+        "days that are not a number": rule(Expiration={"Days": "x"}),
+        "an empty expiration of old versions": rule(NoncurrentVersionExpiration={}),
+        "both days and delete markers": rule(Expiration={"Days": 1, "ExpiredObjectDeleteMarker": True}),
+    },
+    "InvalidArgument": {
+        "an ID of more than 255 characters": rule(ID="x" * 256),
+        "zero days": rule(Expiration={"Days": 0}),
+        "negative days": rule(Expiration={"Days": -1}),
+        "days beyond a signed 32-bit number": rule(Expiration={"Days": 2 ** 31}),
+        "a date that is not at midnight": rule(Expiration={"Date": "2030-01-01T01:00:00Z"}),
+        "more than 100 kept versions": rule(NoncurrentVersionExpiration={"NewerNoncurrentVersions": 101}),
+        "an abort after zero days": rule(AbortIncompleteMultipartUpload={"DaysAfterInitiation": 0}),
+    },
+    "InvalidRequest": {
+        "no action": rule(Expiration=None),
+        "the same tag twice": rule(Filter={"And": {"Tags": [TAG, TAG]}}),
+        "a prefix that is longer than any key": rule(Filter={"Prefix": "x" * 1025}),
+        "an empty range of sizes":
+            rule(Filter={"And": {"ObjectSizeGreaterThan": 5, "ObjectSizeLessThan": 5}}),
+        "a tag for delete markers, which have no tags":
+            rule(Filter={"Tag": TAG}, Expiration={"ExpiredObjectDeleteMarker": True}),
+        "a size for unfinished uploads, which have no size":
+            rule(Filter={"ObjectSizeLessThan": 5}, AbortIncompleteMultipartUpload=ABORT_AFTER_2_DAYS),
+        "kept versions with a Prefix instead of a Filter":
+            rule(Filter=None, Prefix="", NoncurrentVersionExpiration={"NewerNoncurrentVersions": 1}),
+    },
+    "InvalidTag": {
+        "a tag without a name": rule(Filter={"Tag": {"Key": "", "Value": ""}}),
+    },
+    "NotImplemented": {
+        "a transition": rule(Transitions=[{"Days": 30, "StorageClass": "GLACIER"}]),
+    },
+}
+
+
 class Rules(ClientTest):
     VOLUMES = 1
 
     def setUp(self):
         super().setUp()
+        # Without its own validation, boto3 passes invalid rules on to the store.
         self.s3 = self.cluster.boto3(parameter_validation=False)
         self.s3.create_bucket(Bucket=self.bucket)
 
@@ -35,22 +83,31 @@ class Rules(ClientTest):
     def get_rules(self):
         return self.s3.get_bucket_lifecycle_configuration(Bucket=self.bucket)["Rules"]
 
-    def assert_refused(self, code, operation, *arguments):
+    @contextlib.contextmanager
+    def assert_refused(self, code):
         with self.assertRaises(self.s3.exceptions.ClientError) as caught:
-            operation(*arguments)
-        self.assertEqual(caught.exception.response["Error"]["Code"], code, str(arguments)[:300])
+            yield
+        self.assertEqual(caught.exception.response["Error"]["Code"], code)
+
+    def assert_no_rules(self):
+        with self.assert_refused("NoSuchLifecycleConfiguration"):
+            self.get_rules()
 
     def test_the_transition_size_is_confirmed(self):
-        name, size = "TransitionDefaultMinimumObjectSize", "all_storage_classes_128K"
+        size = "all_storage_classes_128K"
+
         stored = self.s3.put_bucket_lifecycle_configuration(
-            Bucket=self.bucket, LifecycleConfiguration={"Rules": [rule()]}, **{name: size})
+            Bucket=self.bucket, LifecycleConfiguration={"Rules": [rule()]},
+            TransitionDefaultMinimumObjectSize=size)
         read = self.s3.get_bucket_lifecycle_configuration(Bucket=self.bucket)
-        self.assertEqual((stored[name], read[name]), (size, size))
 
-    def test_put_get_delete(self):
-        self.assert_refused("NoSuchLifecycleConfiguration", self.get_rules)
+        self.assertEqual(stored["TransitionDefaultMinimumObjectSize"], size)
+        self.assertEqual(read["TransitionDefaultMinimumObjectSize"], size)
 
-        # Rules are returned as they were set.
+    def test_a_new_bucket_has_no_rules(self):
+        self.assert_no_rules()
+
+    def test_rules_are_returned_as_they_were_set(self):
         rules = [
             rule(ID="ü" * 255, Filter=None, Prefix="<&>", Status="Disabled"),
             rule(ID="date", Filter={"Tag": TAG},
@@ -58,101 +115,114 @@ class Rules(ClientTest):
             rule(Filter={"And": {"Prefix": "p", "Tags": [TAG], "ObjectSizeGreaterThan": 0}},
                  NoncurrentVersionExpiration={"NoncurrentDays": 3, "NewerNoncurrentVersions": 100}),
             rule(ID="tidy", Expiration={"ExpiredObjectDeleteMarker": True},
-                 AbortIncompleteMultipartUpload=ABORT)]
+                 AbortIncompleteMultipartUpload=ABORT_AFTER_2_DAYS)]
+
         self.put_rules(*rules)
+
         self.assertEqual(self.get_rules(), rules)
 
-        # Each of 1,000 rules without an ID gets a unique ID.
-        self.put_rules(rule(ID=""), *[rule(ID=None)] * 999)
-        self.assertEqual(len({each["ID"] for each in self.get_rules()} - {""}), 1000)
+    def test_each_rule_without_an_id_gets_a_unique_id(self):
+        self.put_rules(rule(ID="to be replaced"))
+        rules = [rule(ID="")] + [rule(ID=None)] * (RULES_MAX - 1)
+
+        self.put_rules(*rules)
+
+        ids = {stored["ID"] for stored in self.get_rules()}
+        self.assertEqual(len(ids), RULES_MAX)
+        self.assertNotIn("", ids)
+
+    def test_a_delete_removes_all_rules(self):
+        rules = [rule(ID=None)] * RULES_MAX
+        self.put_rules(*rules)
 
         self.s3.delete_bucket_lifecycle(Bucket=self.bucket)
-        self.assert_refused("NoSuchLifecycleConfiguration", self.get_rules)
 
-    def test_refusals(self):
+        self.assert_no_rules()
+
+    def test_a_configuration_needs_1_to_1000_rules_with_distinct_ids(self):
         self.put_rules(rule())
+        too_many = [rule(ID=None)] * (RULES_MAX + 1)
 
-        # A configuration needs 1 to 1,000 rules with distinct IDs.
-        self.assert_refused("MalformedXML", self.put_rules)
-        self.assert_refused("InvalidArgument", self.put_rules, rule(), rule())
-        self.assert_refused("InvalidRequest", self.put_rules, *[rule(ID=None)] * 1001)
+        with self.assert_refused("MalformedXML"):
+            self.put_rules()
+        with self.assert_refused("InvalidArgument"):
+            self.put_rules(rule(ID="rule"), rule(ID="rule"))
+        with self.assert_refused("InvalidRequest"):
+            self.put_rules(*too_many)
 
-        # Each invalid rule gets its error code, and the stored rule remains.
-        for code, rules in {
-            "MalformedXML": [
-                # The status is misspelled or missing.
-                rule(Status="enabled"), rule(Status=None),
-                # A rule needs either a Prefix or a Filter.
-                rule(Prefix="both"), rule(Filter=None),
-                # Two conditions need an And, and a tag needs a value.
-                rule(Filter={"Prefix": "p", "Tag": TAG}), rule(Filter={"Tag": {"Key": "a"}}),
-                # An action is empty, has no valid number, or has two members that exclude each other.
-                rule(Expiration={}), rule(Expiration={"Days": "x"}), rule(NoncurrentVersionExpiration={}),
-                rule(Expiration={"Days": 1, "ExpiredObjectDeleteMarker": True})],
-            "InvalidArgument": [
-                # A length or a number is just out of range, or the date is not at midnight.
-                rule(ID="x" * 256), rule(Expiration={"Days": 0}), rule(Expiration={"Days": -1}),
-                rule(Expiration={"Days": 2 ** 31}), rule(Expiration={"Date": "2030-01-01T01:00:00Z"}),
-                rule(NoncurrentVersionExpiration={"NewerNoncurrentVersions": 101}),
-                rule(AbortIncompleteMultipartUpload={"DaysAfterInitiation": 0})],
-            "InvalidRequest": [
-                # The rule has no action, or names a tag twice.
-                rule(Expiration=None), rule(Filter={"And": {"Tags": [TAG, TAG]}}),
-                # No key is this long, and no size is in this range.
-                rule(Filter={"Prefix": "x" * 1025}),
-                rule(Filter={"And": {"ObjectSizeGreaterThan": 5, "ObjectSizeLessThan": 5}}),
-                # A delete marker has no tags, and an unfinished upload has no size.
-                rule(Filter={"Tag": TAG}, Expiration={"ExpiredObjectDeleteMarker": True}),
-                rule(Filter={"ObjectSizeLessThan": 5}, AbortIncompleteMultipartUpload=ABORT),
-                # NewerNoncurrentVersions needs a Filter instead of a Prefix.
-                rule(Filter=None, Prefix="", NoncurrentVersionExpiration={"NewerNoncurrentVersions": 1})],
-            "InvalidTag": [rule(Filter={"Tag": {"Key": "", "Value": ""}})],
-            "NotImplemented": [rule(Transitions=[{"Days": 30, "StorageClass": "GLACIER"}])],
-        }.items():
-            for each in rules:
-                self.assert_refused(code, self.put_rules, each)
         self.assertEqual(self.get_rules(), [rule()])
 
-    def test_expiration_header(self):
+    def test_an_invalid_rule_is_refused_and_leaves_the_stored_rule(self):
+        self.put_rules(rule())
+
+        for code, cases in INVALID_RULES.items():
+            for case, invalid_rule in cases.items():
+                with self.subTest(case), self.assert_refused(code):
+                    self.put_rules(invalid_rule)
+
+        self.assertEqual(self.get_rules(), [rule()])
+
+    def assert_expires(self, key, write_response, *, days, rule_id):
+        """Checks the expiration header in the response to a write, and in a HEAD and a GET of its object."""
+        head = self.s3.head_object(Bucket=self.bucket, Key=key)
+        download = self.s3.get_object(Bucket=self.bucket, Key=key)
+
+        expiry = midnight_after(head["LastModified"], days)
+        date = email.utils.format_datetime(expiry).replace("+0000", "GMT")
+        expected = f'expiry-date="{date}", rule-id="{rule_id}"'
+        self.assertEqual(write_response["Expiration"], expected)
+        self.assertEqual(head["Expiration"], expected)
+        self.assertEqual(download["Expiration"], expected)
+
+    def test_the_expiration_header_names_the_rule_that_applies_first(self):
         self.s3.put_bucket_versioning(Bucket=self.bucket, VersioningConfiguration={"Status": "Enabled"})
         self.put_rules(rule(ID='a "week"', Filter={"Prefix": "logs/"}, Expiration={"Days": 7}),
-                       rule(ID="tagged", Filter={"Tag": TAG}))
-        target = {"Bucket": self.bucket, "Key": "logs/1"}
+                       rule(ID="tagged", Filter={"Tag": TAG}, Expiration={"Days": 1}))
+        encoded_week_id = "a%20%22week%22"
 
-        def assert_expires(response, days, name):
-            head = self.s3.head_object(**target)
-            date = email.utils.format_datetime(midnight_after(head["LastModified"], days))[:-5] + "GMT"
-            self.assertEqual({each["Expiration"] for each in (response, head, self.s3.get_object(**target))},
-                             {'expiry-date="%s", rule-id="%s"' % (date, name)})
+        # The first version matches only the rule for its prefix.
+        first = self.s3.put_object(Bucket=self.bucket, Key="logs/1")
+        self.assert_expires("logs/1", first, days=7, rule_id=encoded_week_id)
 
-        # The header names the matching rule that applies first. An old version, and an object that matches no
-        # rule, get no header.
-        first = self.s3.put_object(**target)
-        assert_expires(first, 7, "a%20%22week%22")
-        assert_expires(self.s3.put_object(**target, Tagging="a=1"), 1, "tagged")
-        self.assertNotIn("Expiration", self.s3.head_object(**target, VersionId=first["VersionId"]))
-        self.assertNotIn("Expiration", self.s3.put_object(Bucket=self.bucket, Key="other"))
-        assert_expires(self.s3.copy_object(**target, CopySource=self.bucket + "/other"), 7, "a%20%22week%22")
+        # The second version matches both rules.
+        second = self.s3.put_object(Bucket=self.bucket, Key="logs/1", Tagging="a=1")
+        self.assert_expires("logs/1", second, days=1, rule_id="tagged")
 
-    def test_multipart_headers(self):
-        self.put_rules(rule(ID="a rule", AbortIncompleteMultipartUpload=ABORT))
-        target = {"Bucket": self.bucket, "Key": "key"}
-        created = self.s3.create_multipart_upload(**target)
+        # An old version gets no header.
+        old_version = self.s3.head_object(Bucket=self.bucket, Key="logs/1", VersionId=first["VersionId"])
+        self.assertNotIn("Expiration", old_version)
+
+        # An object that matches no rule gets no header, but its copy below the prefix does.
+        unmatched = self.s3.put_object(Bucket=self.bucket, Key="other")
+        self.assertNotIn("Expiration", unmatched)
+        copy = self.s3.copy_object(Bucket=self.bucket, Key="logs/1", CopySource=self.bucket + "/other")
+        self.assert_expires("logs/1", copy, days=7, rule_id=encoded_week_id)
+
+    def test_a_multipart_upload_reports_its_abort_date_and_then_its_expiration(self):
+        self.put_rules(rule(ID="a rule", AbortIncompleteMultipartUpload=ABORT_AFTER_2_DAYS))
+
+        # While the upload is in progress, the responses say when the rule will abort it.
+        created = self.s3.create_multipart_upload(Bucket=self.bucket, Key="key")
+        upload = {"Bucket": self.bucket, "Key": "key", "UploadId": created["UploadId"]}
         began = self.s3.list_multipart_uploads(Bucket=self.bucket)["Uploads"][0]["Initiated"]
-        target["UploadId"] = created["UploadId"]
-        for response in (created, self.s3.list_parts(**target)):
-            self.assertEqual((response["AbortDate"], response["AbortRuleId"]),
-                             (midnight_after(began, 2), "a rule"))
-        parts = [{"PartNumber": 1, "ETag": self.s3.upload_part(**target, PartNumber=1, Body=b"v")["ETag"]}]
-        completed = self.s3.complete_multipart_upload(**target, MultipartUpload={"Parts": parts})
+        listed_parts = self.s3.list_parts(**upload)
+        for response in (created, listed_parts):
+            self.assertEqual(response["AbortDate"], midnight_after(began, days=2))
+            self.assertEqual(response["AbortRuleId"], "a rule")
+
+        # The same rule also expires the completed object.
+        part = self.s3.upload_part(**upload, PartNumber=1, Body=b"v")
+        parts = [{"PartNumber": 1, "ETag": part["ETag"]}]
+        completed = self.s3.complete_multipart_upload(**upload, MultipartUpload={"Parts": parts})
         self.assertIn('rule-id="a%20rule"', completed["Expiration"])
 
-    def test_aws(self):
+    def test_the_aws_command_sets_reads_and_deletes_rules(self):
         def s3api(command, *more):
             return self.run_client("aws", "s3api", command, "--bucket", self.bucket, *more)
 
         s3api("put-bucket-lifecycle-configuration", "--lifecycle-configuration",
               json.dumps({"Rules": [rule()]}))
         self.assertEqual(s3api("get-bucket-lifecycle-configuration").json()["Rules"], [rule()])
+
         s3api("delete-bucket-lifecycle")
-        self.assert_refused("NoSuchLifecycleConfiguration", self.get_rules)
+        self.assert_no_rules()
