@@ -39,8 +39,9 @@ class AdoptionTest(ConversionTest):
 
         # The conversion is held after it has written its fragments. The test keeps a copy of them.
         self.stop_at(store, PROVE, "/deleted")
-        late = save(file for file in files_of(store, "/deleted") if file.label != "replica")
-        self.assertEqual(len(late), DATA_FRAGMENTS + PARITY_FRAGMENTS)
+        fragments = [file for file in files_of(store, "/deleted") if file.label != "replica"]
+        self.assertEqual(len(fragments), DATA_FRAGMENTS + PARITY_FRAGMENTS)
+        late_fragments = save(fragments)
 
         self.expect(store.delete("/deleted"), 204)
         self.release_all()
@@ -48,7 +49,7 @@ class AdoptionTest(ConversionTest):
 
         # The fragments appear after the delete, and a rebuild finds them. The key stays deleted.
         self.lose_index(store)
-        put_back(late)
+        put_back(late_fragments)
         store.run_larder("rebuild", "--db", store.path("index"), "--subvolumes", "1",
                          "--volumes", ",".join(store.names()))
         store.start_master()

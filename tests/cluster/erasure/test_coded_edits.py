@@ -28,28 +28,38 @@ def wait_files(store, key, labels):
 
 
 class Edits(CodedTest):
-    def test_conditions_overwrite_and_delete(self):
+    """coded_store() also creates the bucket `self.bucket`, and the S3 client `self.s3`."""
+
+    def test_conditions_apply_to_the_object_and_an_overwrite_stores_replicas(self):
         store = self.coded_store("2+1", "--overwrite")
         value = self.put_coded(store, "/k")
+        object_etag = etag(value)
+        first_fragment_etag = etag(value[:LARGE // 2 + 1])
 
-        # Conditions apply to the object's ETag, and not to that of a fragment.
-        first_fragment = etag(value[:LARGE // 2 + 1])
-        for condition in ({"If-Match": first_fragment}, {"If-None-Match": etag(value)},
-                          {"If-Unmodified-Since": "Sat, 01 Jan 2000 00:00:00 GMT"}):
-            self.expect(store.put("/k", b"new", **condition), 412)
+        # These conditions do not hold for the object.
+        self.expect(store.put("/k", b"new", If_Match=first_fragment_etag), 412)
+        self.expect(store.put("/k", b"new", If_None_Match=object_etag), 412)
+        self.expect(store.put("/k", b"new", If_Unmodified_Since="Sat, 01 Jan 2000 00:00:00 GMT"), 412)
 
-        # An overwrite stores replicas, which can be converted again.
-        self.expect(store.put("/k", content(2), If_Match=etag(value), If_None_Match=first_fragment), 201)
+        # The opposite conditions do.
+        response = store.put("/k", content(2), If_Match=object_etag, If_None_Match=first_fragment_etag)
+        self.expect(response, 201)
         wait_labels(store, "/k", REPLICAS)
-        convert(store, "/k", self.code)
+
+    def test_an_overwritten_object_is_converted_again_and_its_delete_leaves_no_file(self):
+        store = self.coded_store("2+1", "--overwrite")
+        self.put_coded(store, "/k")
+        self.expect(store.put("/k", content(2)), 201)
+        wait_labels(store, "/k", REPLICAS)
+
+        convert(store, "/k", "2+1")
         self.assert_reads(store, "/k", content(2))
 
-        # A delete removes the fragments.
-        self.soon(lambda: store.delete("/k"), 204)
+        self.soon(lambda: store.delete("/k"), 204)  # soon() repeats a request while the key is busy.
         self.expect(store.get("/k"), 404)
         wait_files(store, "/k", [])
 
-    def test_unlink_and_undo(self):
+    def test_unlink_marks_every_fragment_and_undo_brings_the_object_back(self):
         store = self.coded_store()
         key = self.bucket + "/k"
         value = self.put_coded(store, key, **HEADERS)
@@ -65,38 +75,72 @@ class Edits(CodedTest):
         wait_labels(store, key, REPLICAS)
         self.assert_object(key, value, HEADERS)
 
-    def test_copies(self):
+    def test_an_s3_copy_has_the_content_and_the_headers(self):
         store = self.coded_store()
-        key, copy, part, native, moved = (f"{self.bucket}/{n}" for n in range(5))
-        value = self.put_coded(store, key, **HEADERS)
+        source = self.bucket + "/source"
+        copy = self.bucket + "/copy"
+        value = self.put_coded(store, source, **HEADERS)
 
-        # The object is copied in full, copied as a part, copied through the native API, and moved.
-        self.ok(self.s3.copy(key, copy))
-        upload = self.begin_multipart(part)
-        self.ok(self.s3.copy(key, part, {"x-amz-copy-source-range": f"bytes=7-{LARGE - 2}"},
+        self.ok(self.s3.copy(source, copy))
+
+        self.assert_object(copy, value, HEADERS)
+
+    def test_a_range_can_be_copied_as_a_part(self):
+        store = self.coded_store()
+        source = self.bucket + "/source"
+        copy = self.bucket + "/copy"
+        value = self.put_coded(store, source, **HEADERS)
+        first = 7
+        last = LARGE - 2
+        part = value[first:last + 1]
+
+        upload = self.begin_multipart(copy)
+        self.ok(self.s3.copy(source, copy, {"x-amz-copy-source-range": f"bytes={first}-{last}"},
                              uploadId=upload, partNumber=1))
-        self.ok(self.s3.complete(part, upload, [value[7:-1]]))
-        self.expect(store.request("PUT", native, b"", query="from=" + key), 201)
-        store.run_larder("mv", key, moved)
-        wait_files(store, key, [])
+        self.ok(self.s3.complete(copy, upload, [part]))
 
-        # Every copy has the right content, and the complete copies have the headers too.
-        self.assert_object(part, value[7:-1])
-        for name in copy, native, moved:
-            self.assert_object(name, value, HEADERS)
+        self.assert_object(copy, part)
 
-    def test_a_multipart_object(self):
+    def test_a_native_copy_has_the_content_and_the_headers(self):
+        store = self.coded_store()
+        source = self.bucket + "/source"
+        copy = self.bucket + "/copy"
+        value = self.put_coded(store, source, **HEADERS)
+
+        self.expect(store.request("PUT", copy, b"", query="from=" + source), 201)
+
+        self.assert_object(copy, value, HEADERS)
+
+    def test_a_move_removes_the_old_fragments_and_harms_no_earlier_copy(self):
+        store = self.coded_store()
+        source = self.bucket + "/source"
+        s3_copy = self.bucket + "/s3-copy"
+        native_copy = self.bucket + "/native-copy"
+        moved = self.bucket + "/moved"
+        value = self.put_coded(store, source, **HEADERS)
+        self.ok(self.s3.copy(source, s3_copy))
+        self.expect(store.request("PUT", native_copy, b"", query="from=" + source), 201)
+
+        store.run_larder("mv", source, moved)
+
+        wait_files(store, source, [])
+        for key in moved, s3_copy, native_copy:
+            self.assert_object(key, value, HEADERS)
+
+    def test_a_multipart_object_keeps_its_etags_and_its_parts(self):
         store = self.coded_store()
         parts = [PART, PART[::-1], b"end"]  # The MD5 of an object of this size is computed late.
         key = self.bucket + "/k"
         self.put_in_parts(key, parts, HEADERS)
-        convert(store, key, self.code)
+
+        convert(store, key, "2+1")
         wait_labels(store, key, FRAGMENTS)
 
-        # The object keeps its ETag and the boundaries of its parts.
+        # S3 shows the same ETag, and the same boundaries of the parts.
         self.assert_object(key, b"".join(parts), {**HEADERS, "etag": joined_etag(parts)})
-        for number, part in enumerate(parts, 1):
-            self.assertEqual(md5(self.expect(self.s3.get(key, partNumber=number), 206).body), md5(part))
+        for number, part in enumerate(parts, start=1):
+            response = self.expect(self.s3.get(key, partNumber=number), 206)
+            self.assertEqual(md5(response.body), md5(part))
 
         # The native API's own ETag works as a condition.
         native_etag = self.ok(store.request("HEAD", key)).headers["etag"]
@@ -111,18 +155,22 @@ class Versions(CodedTest, HistoryTest, ShardedS3Test):
         convert(store, key, "2+1")
         return version
 
-    def test_records_move_within_a_history(self):
+    def test_each_version_keeps_its_own_fragments_while_the_history_changes(self):
         store = self.coded_store()
         key = self.bucket + "/k"
-        self.write_coded(store, key, 1)
-        self.set_versioning()
-        self.write_coded(store, key, 2)
-        newer = [self.write_coded(store, key, 3), self.write(key, None)]
+
+        # The key gets three coded versions and a delete marker. The version from before versioning is
+        # called the null version.
+        self.write_coded(store, key, seed=1)
+        self.set_versioning("Enabled")
+        self.write_coded(store, key, seed=2)
+        third_version = self.write_coded(store, key, seed=3)
+        delete_marker = self.write(key, None)
         wait_files(store, key, FRAGMENTS * 3 + REPLICAS)  # The replicas are those of the delete marker.
         self.assert_histories()
 
         # Deleting the newer versions makes an older coded version current again.
-        for version in newer:
+        for version in third_version, delete_marker:
             self.expect(self.s3.delete(key, versionId=version), 204)
             del self.histories[key][version]
         self.assert_reads(store, key, content(2))
@@ -134,13 +182,14 @@ class Versions(CodedTest, HistoryTest, ShardedS3Test):
         self.assert_histories()
         store.wait_idle()
 
-    def test_records_move_between_shards(self):
-        store = self.sharded(1, "--erasure", "2+1", *PAUSED, volumes=3)
-        shard = store.new_shard([])
-        key = next(self.keys_at(2, [1, 2]))  # This key will belong to the second shard.
-        self.set_versioning()
-        for seed in 1, 2:
-            self.write_coded(store, key, seed)
+    def test_coded_versions_move_to_a_new_shard(self):
+        shards_at_first = 1
+        store = self.sharded(shards_at_first, "--erasure", "2+1", *PAUSED, volumes=3)
+        shard = store.new_shard(options=[])  # It does not start yet.
+        key = next(self.keys_at(name=2, names=[1, 2]))  # This key will belong to the second shard.
+        self.set_versioning("Enabled")
+        self.write_coded(store, key, seed=1)
+        self.write_coded(store, key, seed=2)
 
         # The key's versions move to the new shard, and can be copied from there.
         shard.start()
@@ -154,7 +203,7 @@ class Versions(CodedTest, HistoryTest, ShardedS3Test):
 
 
 class Locks(CodedTest, LockTest):
-    def test_tags_and_a_legal_hold(self):
+    def test_a_coded_version_keeps_its_tags_and_its_legal_hold(self):
         store = self.coded_store()
         stored = self.ok(self.s3.put(self.object_key, content(1), {HOLD: "ON", "x-amz-tagging": "a=1"}))
         version = stored.headers["x-amz-version-id"]
@@ -164,11 +213,14 @@ class Locks(CodedTest, LockTest):
 
         # The fragments keep the hold and the tags.
         self.assert_denied(self.s3.delete(self.object_key, versionId=version))
-        self.assertEqual(text(self.ok(self.s3.get(self.object_key, tagging="")), "TagSet/Tag/Value"), "1")
+        tags = self.ok(self.s3.get(self.object_key, tagging=""))
+        self.assertEqual(text(tags, "TagSet/Tag/Value"), "1")
 
-        # Once the hold is lifted, the version can be deleted.
+        # The tags can be removed, and the hold can be lifted.
         self.expect(self.s3.delete(self.object_key, tagging=""), 204)
         self.ok(self.put_legal_hold("OFF"))
         self.assert_object(self.object_key, content(1), {HOLD: "OFF", "x-amz-tagging-count": None})
+
+        # The version can then be deleted.
         self.expect(self.s3.delete(self.object_key, versionId=version), 204)
-        wait_for("the fragments are gone", lambda: not any(map(os.path.exists, paths)))
+        wait_for("the fragments are gone", lambda: not any(os.path.exists(path) for path in paths))

@@ -1,13 +1,12 @@
-"""A rebuild or a restore keeps what is left of an object that cannot be read.
+"""Tests that a rebuild or a restore keeps what is left of a coded object that cannot be read.
 
-A fragment is sealed once an extended attribute has the manifest, which lists the MD5s of the object and of
-all its fragments. unseal() removes only the manifest, and remove_attributes() removes all attributes.
+The store has the code 2+1, so an object needs two of its three fragments. Each fragment has the manifest in
+an extended attribute. The manifest lists the MD5s of the object and of all its fragments.
 
 write() stores an object as replicas, encode() converts it to fragments, and write_coded() does both. They
-return the files, which put_back() can recreate, and is_intact() checks every object in `self.values`.
-recover() discards the index. It then restores the backup from earlier_index(), which exists only if RESTORES
-is true, and otherwise rebuilds the index from the disks. check(STATUS) runs `larder verify`, and returns its
-output.
+return copies of the files for put_back(). is_intact() asserts that every object in `self.values` can be read.
+recover() discards the index. In the class Restore, it then restores the backup from earlier_index(). In the
+class Rebuild, there is no backup, and recover() rebuilds the index from the disks.
 """
 import os
 
@@ -18,25 +17,33 @@ from locks import LATE, MODE, UNTIL
 from waiting import wait_for
 
 
-def unseal(files):
+def remove_manifests(files):
     for file in files:
         os.removexattr(file.path, MANIFEST)
+
+
+def remove_all_attributes(files):
+    for file in files:
+        remove_attributes(file.path)
 
 
 class Rebuild(Recovery):
     def test_lost_objects_keep_their_records_and_files(self):
         store = self.start_store()
-        older = self.write("/few")
+        outdated_replicas = self.write("/few")
         self.write("/bare")
         backup = self.earlier_index()
-        self.write("/few", "again")
-        fragments, bare = self.encode("/few"), self.encode("/bare")
-
-        # One object keeps a single fragment beside outdated replicas. The other loses its attributes.
+        self.write("/few", seed="again")
+        fragments_of_few = self.encode("/few")
+        fragments_of_bare = self.encode("/bare")
         store.master.stop()
+
+        # /few keeps only its first fragment, beside the replicas of the object that it has replaced.
         remove(files_of(store, "/few")[1:])
-        put_back(older)
-        remove_attributes(*[file.path for file in files_of(store, "/bare")])
+        put_back(outdated_replicas)
+
+        # The fragments of /bare lose their attributes.
+        remove_all_attributes(files_of(store, "/bare"))
 
         # Recovery reports both as lost, with the reasons.
         report = self.recover(backup, status=1)
@@ -46,14 +53,15 @@ class Rebuild(Recovery):
 
         # Reads fail, but the scrub removes none of the remaining files.
         store.run_larder("scrub", "--wait", "--patience", "1s", exit_status=1)
-        for key in self.values:
-            self.expect(store.get(key), 503)
-        self.assertEqual(labels_on_disks(store, "/few"), CODED[:1] + REPLICAS)
+        self.expect(store.get("/few"), 503)
+        self.expect(store.get("/bare"), 503)
+        self.assertEqual(labels_on_disks(store, "/few"), ["1of2+1", *REPLICAS])
         self.assertEqual(labels_on_disks(store, "/bare"), CODED)
-        self.assertRegex(self.run_verify(1), "few +/few.*too few intact fragments")
+        self.assertRegex(self.run_verify(status=1), "few +/few.*too few intact fragments")
 
         # Both objects can be recovered when the fragments return.
-        put_back(fragments[1:] + bare)
+        put_back(fragments_of_few[1:])
+        put_back(fragments_of_bare)
         self.recover(backup)
         self.is_intact()
 
@@ -61,29 +69,39 @@ class Rebuild(Recovery):
         store = self.start_store()
         self.write("/all")
         self.write("/most")
-        self.write_coded("/early")
-        backup = self.earlier_index()
+        fragments = {"/early": self.write_coded("/early")}
+        backup = self.earlier_index()  # Only /early is coded so far, so a backup has only its manifest.
+        fragments["/all"] = self.encode("/all")
+        self.encode("/most")
 
-        # encode() returns the fragments of its first key. Only the objects that get lost are saved.
-        fragments = self.encode("/all", "/most") + ([] if backup else self.encode("/early"))
+        # Only the first fragment of /most keeps its manifest.
         store.master.stop()
-        unseal(files_of(store, "/all") + files_of(store, "/early") + files_of(store, "/most")[1:])
+        remove_manifests(files_of(store, "/all"))
+        remove_manifests(files_of(store, "/early"))
+        remove_manifests(files_of(store, "/most")[1:])
 
         # An object is lost only if neither a fragment nor the backup has its manifest.
+        if self.RESTORES:
+            lost_keys = ["/all"]
+            recovered_keys = ["/most", "/early"]
+        else:
+            lost_keys = ["/all", "/early"]
+            recovered_keys = ["/most"]
         report = self.recover(backup, status=1)
-        self.assertRegex(report, "lost objects +%d " % (1 if backup else 2))
+        self.assertRegex(report, f"lost objects +{len(lost_keys)} ")
         self.assertIn("/all: cannot be read, because its fragments lack", report)
 
-        # The scrub restores the manifests of the other objects, and keeps the fragments of the lost one.
+        # The scrub restores the manifests of the recovered objects, and keeps the fragments of a lost one.
         store.run_larder("scrub", "--wait", "--patience", "1s", exit_status=1)
-        for key in ["/most", "/early"] if backup else ["/most"]:
-            wait_for("the seals are restored", lambda key=key: not store.record(key).get("missing"))
+        for key in recovered_keys:
+            wait_for("the manifests are restored", lambda key=key: not store.record(key).get("missing"))
             self.assert_reads(store, key, self.values[key])
         self.expect(store.get("/all"), 503)
         self.assertEqual(labels_on_disks(store, "/all"), CODED)
 
-        # It can be recovered when its manifests return.
-        put_back(fragments)
+        # The lost objects can be recovered when their manifests return.
+        for key in lost_keys:
+            put_back(fragments[key])
         self.recover(backup)
         self.is_intact()
 
@@ -95,11 +113,12 @@ class Rebuild(Recovery):
         self.encode(self.object_key)
 
         store.master.stop()
-        remove_attributes(*[file.path for file in files_of(store, self.object_key)])
+        remove_all_attributes(files_of(store, self.object_key))
+        self.recover(backup, status=1)
 
         # The version cannot be read, but it is listed with its size, and it cannot be deleted.
-        self.recover(backup, status=1)
-        self.assertIn(b"<Size>%d<" % SIZE, self.read_back(self.bucket, versions="").body)
+        listing = self.read_back(self.bucket, versions="")
+        self.assertIn(b"<Size>%d<" % SIZE, listing.body)
         self.expect(self.s3.get(self.object_key), 503)
         self.assert_denied(self.s3.delete(self.object_key, versionId=version))
         self.assertEqual(labels_on_disks(store, self.object_key), CODED)
@@ -110,11 +129,13 @@ class Restore(Rebuild):
 
 
 class BeforeTheLoss(Recovery):
-    def test_verify_warns_of_fragments_without_attributes(self):
+    def test_verify_warns_of_fragments_without_attributes_until_a_scrub_restores_them(self):
         store = self.start_store()
         self.write_coded("/key")
         store.wait_idle()
-        remove_attributes(*[file.path for file in files_of(store, "/key")])
-        self.assertRegex(self.run_verify(0), "could lose their objects$")
+
+        remove_all_attributes(files_of(store, "/key"))
+        self.assertRegex(self.run_verify(status=0), "could lose their objects$")
+
         store.run_larder("scrub", "--wait")
-        self.assertRegex(self.run_verify(0), "all is well$")
+        self.assertRegex(self.run_verify(status=0), "all is well$")

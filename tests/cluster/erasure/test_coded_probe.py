@@ -1,8 +1,8 @@
-"""An orchestrator that obeys /admin/ready?serving loses no coded object, and interrupts no read.
+"""Tests that an orchestrator that obeys /admin/ready?serving loses no coded object, and interrupts no read.
 
-install_coded(CODE, N) starts machines as Kubernetes pods, which it keeps in `self.pods`. It stores N coded
-objects /large/0, /large/1 and so on, which it keeps in `self.stored`. restart_with_empty_disks() restarts a pod with empty
-disks, and has_share() says whether each of its disks has one fragment of each object.
+install_coded() starts three machines as Kubernetes pods, which it keeps in `self.pods`. It stores the coded
+objects /large/0, /large/1 and so on, which it keeps in `self.stored`. await_probe() waits until pods pass the
+readiness probe, and has_share() says whether each disk of a pod has one fragment of each object.
 """
 import concurrent.futures
 import contextlib
@@ -19,8 +19,9 @@ from waiting import wait_for
 @real_timeouts
 class CodedProbe(CodedPodsTest):
     @contextlib.contextmanager
-    def reading(self, machine):
-        """Reads all objects again and again. As clients do, it retries while a leader is elected."""
+    def reading_in_background(self, machine):
+        """Reads all objects again and again during the block, and once more after it. As clients do, it
+        retries while a leader is elected."""
         ended = threading.Event()
 
         def get_when_served(key):
@@ -35,7 +36,8 @@ class CodedProbe(CodedPodsTest):
                 is_last_round = ended.is_set()
                 for key, value in self.stored.items():
                     response = get_when_served(key)
-                    self.assertEqual((response.status, md5(response.body)), (200, md5(value)), key)
+                    self.assertEqual(response.status, 200, key)
+                    self.assertEqual(md5(response.body), md5(value), key)
                     ended.wait(0.05)
 
         with concurrent.futures.ThreadPoolExecutor() as pool:
@@ -46,26 +48,38 @@ class CodedProbe(CodedPodsTest):
                 ended.set()
             reader.result()
 
-    def test_restarts_and_wipes_in_turn(self):
-        first, second, third = self.install_coded("2+1", 8)
+    def test_objects_stay_readable_while_each_pod_is_restarted_and_wiped(self):
+        first, second, third = self.install_coded("2+1", count=8)
 
         # No machine can be retired, because the code needs all three.
-        self.assertIn("use --erasure off", first.run_larder("retire", third.host, exit_status=1).stderr)
+        refusal = first.run_larder("retire", third.host, exit_status=1)
+        self.assertIn("use --erasure off", refusal.stderr)
 
-        # One object is unlinked and another is lost, so the reader leaves both out.
-        self.soon(lambda: first.request("UNLINK", "/large/0"), 204)
+        # One object is unlinked. Clients cannot read it, but its fragments must still be repaired.
+        unlinked_key = "/large/0"
+        self.soon(lambda: first.request("UNLINK", unlinked_key), 204)
+        del self.stored[unlinked_key]
+
+        # Another object loses two of its three fragments. It is beyond repair, and must hold up no pod.
+        lost_key = "/large/1"
         for key, _, path in files_on(first) + files_on(second):
-            if key == "/large/1":  # A lost object keeps no machine waiting.
+            if key == lost_key:
                 os.remove(path)
-        del self.stored["/large/0"], self.stored["/large/1"]
+        del self.stored[lost_key]
 
-        # Each machine is restarted, and later wiped, while a client reads from the next machine.
-        for step in self.restart, self.restart_with_empty_disks:
-            for machine, other in (first, second), (second, third), (third, first):
-                with self.reading(other):
-                    step(machine)
-                    self.await_probe(*self.pods)
-                    self.assertTrue(self.has_share(machine, [*self.stored, "/large/0"]))
+        def disrupt(action, machine, read_from):
+            with self.reading_in_background(read_from):
+                action(machine)
+                self.await_probe(*self.pods)
+                self.assertTrue(self.has_share(machine, [*self.stored, unlinked_key]))
+
+        disrupt(self.restart, first, read_from=second)
+        disrupt(self.restart, second, read_from=third)
+        disrupt(self.restart, third, read_from=first)
+
+        disrupt(self.restart_with_empty_disks, first, read_from=second)
+        disrupt(self.restart_with_empty_disks, second, read_from=third)
+        disrupt(self.restart_with_empty_disks, third, read_from=first)
 
 
 if __name__ == "__main__":

@@ -1,9 +1,10 @@
-"""/admin/ready?serving holds up an orchestrator while coded objects cannot lose a machine.
+"""Tests that /admin/ready?serving holds up an orchestrator while coded objects cannot lose a machine.
 
-install_coded(CODE, N) starts machines as Kubernetes pods, which it keeps in `self.pods`. It stores N coded
-objects /large/0, /large/1 and so on, which it keeps in `self.stored`. restart_with_empty_disks() restarts a pod with empty
-disks, and has_share() says whether each of its disks has one fragment of each object. assert_held_up() checks
-that a pod fails the probe because the store could not lose another machine.
+install_coded() starts machines as Kubernetes pods, which it keeps in `self.pods`, and stores `count` coded
+objects, which it keeps in `self.stored`. `pod / "a"` is the path of a pod's disk, and pod.more["volume"] has
+further options for its volume server. has_share() says whether each disk of a pod has one fragment of each
+object. await_probe() waits until pods pass the probe, and assert_held_up() checks that a pod fails it because
+the store could not lose another machine.
 """
 import os
 import unittest
@@ -15,14 +16,16 @@ from supervised import wipe
 from timing import real_timeouts
 from waiting import wait_for
 
+ALWAYS_FULL = "--reserve=1000T"  # No disk has that much free space.
+
 
 @real_timeouts
 class CodedProbeWaits(CodedPodsTest):
     def test_a_full_disk_holds_up_the_next_wipe(self):
-        first, second, third = self.install_coded("2+1", 2)
+        first, second, third = self.install_coded("2+1", count=2)
 
         # A machine comes back empty, and has no space for its fragments.
-        third.more["volume"] = ["--reserve=1000T"]  # This option makes its volume server count as full.
+        third.more["volume"] = [ALWAYS_FULL]
         self.restart_with_empty_disks(third)
         self.assert_held_up(third)
         self.await_probe(first, second)
@@ -35,9 +38,10 @@ class CodedProbeWaits(CodedPodsTest):
         self.await_probe(*self.pods)
         self.assertTrue(self.has_share(third, self.stored))
 
-    def test_a_machine_needs_both_disks(self):
+    def test_a_pod_is_not_ready_until_it_has_both_of_its_disks(self):
         self.DISKS = "ab"  # Each pod gets the disks a and b.
-        first, second, third = self.install_coded("4+2", 2, "--down-after=2s")
+        object_count = 2
+        first, second, third = self.install_coded("4+2", object_count, "--down-after=2s")
 
         # A machine that starts without one of its disks is not ready.
         third.stop()
@@ -60,19 +64,23 @@ class CodedProbeWaits(CodedPodsTest):
         self.assert_serves(second)
 
     def test_two_followers_report_for_a_pod_that_was_scaled_away(self):
-        *others, last = self.install_coded("3+1", 1, pods=4)
+        *others, last = self.install_coded("3+1", count=1, pods=4)
 
-        def only_one_passes():
-            if sum(map(passes, others)) != 1:
-                return False
-            return sum("would be lost with one more machine" in probe(pod)[1] for pod in others) == 2
+        def reports_the_risk(pod):
+            _, text = probe(pod)
+            return "would be lost with one more machine" in text
+
+        def one_passes_and_two_report():
+            passing = [pod for pod in others if passes(pod)]
+            reporting = [pod for pod in others if reports_the_risk(pod)]
+            return len(passing) == 1 and len(reporting) == 2
 
         # The missing pod cannot report the risk, so two of the three others do.
         last.stop()
-        wait_for("only one pod passes", only_one_passes, every=0.1, ignoring=OSError)
+        wait_for("only one pod passes", one_passes_and_two_report, every=0.1, ignoring=OSError)
 
         # The pod returns empty and full. It now reports the risk itself, so the others pass.
-        last.more["volume"] = ["--reserve=1000T"]
+        last.more["volume"] = [ALWAYS_FULL]
         wipe(last / "a")
         self.launch(last)
         self.assert_held_up(last)

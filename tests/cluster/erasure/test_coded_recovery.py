@@ -1,13 +1,12 @@
-"""A rebuild, or a backup from before the conversion, recovers every mixture of forms.
+"""Tests that a rebuild, or a backup from before the conversion, recovers every mixture of forms.
 
-A form of an object is its replicas, or its fragments of one erasure code. A fragment is sealed once an
-extended attribute has the manifest, which lists the MD5s of the object and of all its fragments.
+A form of an object is its replicas, or its fragments of one erasure code, which is 2+1 at first. A fragment
+is sealed once an extended attribute has the manifest, which lists the MD5s of the object and its fragments.
 
 write() stores an object as replicas, encode() converts it to fragments, and write_coded() does both. They
-return the files, which put_back() can recreate, and is_intact() checks every object in `self.values`.
-delete_and_wait() deletes a key, and waits until its record is gone. recover() discards the index. It then restores the
-backup from earlier_index(), which exists only if RESTORES is true, and otherwise rebuilds the index from the
-disks.
+return copies of the files for put_back(). is_intact() asserts that every object in `self.values` can be read.
+recover() discards the index. In the class Restore, it then restores the backup from earlier_index(). In the
+other classes, there is no backup, and recover() rebuilds the index from the disks.
 """
 import os
 import urllib.parse
@@ -27,61 +26,90 @@ EARLIER = "48906a19"  # a commit from before erasure coding
 
 
 class Rebuild(Recovery):
-    def test_mixtures_of_forms(self):
+    def test_each_object_recovers_the_right_form_from_a_mixture_of_files(self):
+        """All cases share one store, so that the same recovery must tell them apart."""
         store = self.start_store(volumes=4, subvolumes=2)
 
-        # `names` need each way of naming a file. Each of the `cases` is named after what happens to it.
-        names = ["/plain", "/???", "/" + "x" * 186, "/" + "x" * 373, "/" + "long" * 200]
-        cases = ["/both???", "/unsealed", "/half-sealed", "/bare", "/one-lost", "/truncated", "/two-codes",
-                 "/overwritten", "/reused", "/unlinked", "/deleted"]
-        replicas = {key: self.write(key) for key in names + cases}
+        # These objects are only converted. Their keys need each way of naming a file: "???" has a "/" in
+        # base64, and a long key does not fit in one file name.
+        undisturbed = ["/plain", "/???", "/" + "x" * 186, "/" + "x" * 373, "/" + "long" * 200]
+
+        # Each of these keys is named after what happens to it, and has the files that it must end up with.
+        expected_files = {
+            "/both???": CODED,
+            "/unsealed": REPLICAS,
+            "/half-sealed": REPLICAS,
+            "/bare": CODED,
+            "/one-lost": CODED,
+            "/truncated": CODED,
+            "/two-codes": labels_of("3+1"),
+            "/overwritten": labels_of("3+1"),
+            "/reused": REPLICAS,
+        }
+        keys = [*undisturbed, *expected_files, "/unlinked", "/deleted"]
+
+        # The test keeps a copy of each object's replicas and of its 2+1 fragments.
+        replicas = {}
+        for key in keys:
+            replicas[key] = self.write(key)
         backup = self.earlier_index()
-        self.encode(*replicas)
-        fragments = {key: save(files_of(store, key)) for key in cases}
+        self.encode(*keys)
+        fragments = {key: save(files_of(store, key)) for key in keys}
 
         # The code changes, and clients delete, overwrite and unlink some objects.
-        self.switch("3+1")
+        self.switch("3+1")  # The master restarts with this code.
         self.encode("/two-codes")
         self.delete_and_wait("/deleted")
         self.delete_and_wait("/reused")
-        self.write("/reused", "again")
-        self.write("/overwritten", "again")
+        self.write("/reused", seed="again")
+        self.write("/overwritten", seed="again")
         self.encode("/overwritten")
         self.expect(store.request("UNLINK", "/unlinked"), 204)
         del self.values["/unlinked"]
         store.settle()
-        before = self.records(store)
+        records_before = self.records(store)
         store.master.stop()
 
-        # Two conversions seem to have been interrupted before all their fragments had a manifest.
+        # Two conversions seem to have been interrupted: one before its first seal, and one after it.
         for key in "/unsealed", "/half-sealed":
+            remove(files_of(store, key))
             put_back(replicas[key])
-            remove(files_of(store, key)[:3])
             put_back(fragments[key], sealed=False)
         put_back(fragments["/half-sealed"][:1])
 
-        # Files of earlier forms and of earlier objects return.
-        put_back(replicas["/both???"][:1] + fragments["/two-codes"][:2])
-        put_back(fragments["/overwritten"] + replicas["/overwritten"] + fragments["/reused"][:1])
+        # Some files of an object's earlier form return.
+        put_back(replicas["/both???"][:1])
+        put_back(fragments["/two-codes"][:2])
+
+        # Files of objects that were replaced or deleted return.
+        put_back(fragments["/overwritten"])
+        put_back(replicas["/overwritten"])
+        put_back(fragments["/reused"][:1])
         put_back(fragments["/deleted"], sealed=False)
 
         # Some fragments lose their attributes, vanish or are truncated.
-        remove_attributes(*[file.path for file in files_of(store, "/bare")[:2]])
+        for file in files_of(store, "/bare")[:2]:
+            remove_attributes(file.path)
         remove(files_of(store, "/one-lost")[:1])
         os.truncate(files_of(store, "/truncated")[1].path, 100)
 
-        # Recovery chooses one form for each object.
-        self.assertRegex(self.recover(backup), "no manifest +2 ")
-        forms = dict.fromkeys(["/unsealed", "/half-sealed", "/reused"], REPLICAS)
-        forms |= dict.fromkeys(["/two-codes", "/overwritten"], labels_of("3+1"))
-        for key in self.values:
-            wait_labels(store, key, forms.get(key, CODED))
+        report = self.recover(backup)
 
-        # The records of the undisturbed objects are as before, and the deleted key stays deleted.
-        after = self.records(store)
-        for key in map(urllib.parse.quote, [*names, "/unlinked"]):
-            self.assertEqual(after[key], before[key])
+        # Recovery chooses one form for each object.
+        self.assertRegex(report, "no manifest +2 ")
+        for key in undisturbed:
+            wait_labels(store, key, CODED)
+        for key, labels in expected_files.items():
+            wait_labels(store, key, labels)
+
+        # The records of the undisturbed objects and of the unlinked object are as before.
+        records_after = self.records(store)
+        for key in [*undisturbed, "/unlinked"]:
+            quoted_key = urllib.parse.quote(key)
+            self.assertEqual(records_after[quoted_key], records_before[quoted_key])
         self.is_intact()
+
+        # The deleted key stays deleted.
         self.expect(store.get("/deleted"), 404)
         self.assertEqual(files_of(store, "/deleted"), [])
 
@@ -93,27 +121,35 @@ class Rebuild(Recovery):
             return self.ok(self.s3.put(self.object_key, value, headers)).headers["x-amz-version-id"]
 
         # Two versions are older than the backup. A delete marker and a third version are newer.
-        ids = [put_version(content(n, SIZE + n)) for n in range(2)]
+        version_ids = []
+        version_ids.append(put_version(content(0, SIZE)))
+        version_ids.append(put_version(content(1, SIZE + 1)))
         self.ok(self.s3.put(self.object_key, tagging("kept"), tagging=""))
         backup = self.earlier_index()
         self.expect(self.s3.delete(self.object_key), 204)
-        ids.append(put_version(content(2, SIZE)))
+        version_ids.append(put_version(content(2, SIZE)))
         store.run_larder("rebalance")
         store.settle()
 
-        # The delete marker keeps its replicas.
+        # The three versions are converted, but the delete marker keeps its replicas.
         self.assertEqual(labels_on_disks(store, self.object_key), sorted(CODED * 3) + REPLICAS)
 
-        def observe():
-            names = [*headers, "etag", "last-modified", "content-length", "x-amz-tagging-count"]
-            responses = [self.read_back(self.object_key, versionId=version) for version in ids]
-            return (self.read_back(self.bucket, versions="").body, [
-                (response.body, [response.headers.get(name) for name in names]) for response in responses])
+        def visible_state():
+            """Returns the listing of the versions, and the body and the headers of each version."""
+            state = {"listing": self.read_back(self.bucket, versions="").body}
+            for version in version_ids:
+                response = self.read_back(self.object_key, versionId=version)
+                state[version, "body"] = response.body
+                for name in [*headers, "etag", "last-modified", "content-length", "x-amz-tagging-count"]:
+                    state[version, name] = response.headers.get(name)
+            return state
 
-        before = observe()
+        before = visible_state()
+
         self.recover(backup)
-        self.assertEqual(observe(), before)
-        for version in ids:
+
+        self.assertEqual(visible_state(), before)
+        for version in version_ids:
             self.assert_denied(self.s3.delete(self.object_key, versionId=version))
         self.is_intact()
 
@@ -124,61 +160,87 @@ class Restore(Rebuild):
 
 class Sharded(Recovery, ShardsTest):
     def test_one_shard_is_rebuilt_and_then_all_are_merged(self):
-        self.code, self.values = "2+1", {}
-        store = self.cluster = self.new_store(shards=2, volumes=3, subvolumes=1, master_options=[
-            "--erasure", self.code, "--erasure-above", "64", "--grace", "0", *PAUSED])
+        store = self.new_store(shards=2, volumes=3, subvolumes=1, master_options=[
+            "--erasure", "2+1", "--erasure-above", "64", "--grace", "0", *PAUSED])
 
-        for key in map(store.key_of, store.shards):
+        # recover() and is_intact() need these attributes, which start_store() would have set.
+        self.cluster = store
+        self.values = {}
+
+        # Each shard gets one coded object.
+        for shard in store.shards:
+            key = store.key_of(shard)
             self.values[key] = content(key, SIZE)
-            self.expect(store.at(store.owner(key), "PUT", key, self.values[key]), 201)
+            self.expect(store.at(shard, "PUT", key, self.values[key]), 201)
 
-            def is_converted(key=key):
-                store.at(store.owner(key), "REBALANCE", key)
+            def is_converted(shard=shard, key=key):
+                store.at(shard, "REBALANCE", key)
                 return labels_on_disks(store, key) == CODED
             wait_for("only fragments are left", is_converted, every=0.2)
         before = self.records(store)
-        second = store.shards[1]
+        _, second = store.shards
 
         # The second shard rebuilds its own index.
         store.lose_index(second)
-        store.run_larder("rebuild", "--db", second.argv[second.argv.index("--db") + 1], "--join", store.url)
+        store.run_larder("rebuild", "--db", second.option("--db"), "--join", store.url)
         second.start()
         store.settle()
         self.is_intact()
 
         # A rebuild of the whole store puts the records of both shards into one index.
         second.stop()
-        self.recover(None)
+        self.recover(backup=None)
         self.assertEqual(self.records(store), before)
         self.is_intact()
 
 
+def without_erasure_options(argv):
+    """Returns a command line without the options that begin with --erasure, and without their values."""
+    kept = []
+    words = iter(argv)
+    for word in words:
+        if not word.startswith("--erasure"):
+            kept.append(word)
+        elif "=" not in word:
+            next(words)  # This is the option's value.
+    return kept
+
+
 class EarlierRelease(Recovery):
-    def test_its_command_cannot_strand_an_object(self):
+    def test_the_earlier_command_can_read_an_object_after_its_rebalance(self):
         earlier = build_release(EARLIER)
         store = self.start_store()
         self.write_coded("/key")
+
         store.run_larder("rebalance", "--all", programs=earlier)
-        self.assertEqual(store.run_larder("get", "/key", programs=earlier).stdout_bytes, self.values["/key"])
 
-        # With one volume down, the earlier command cannot give up a second one.
-        store.volumes[0].stop()
-        wait_state(store, store.volumes[0], "down")
-        refusal = run_larder("remove-volume", "--lost", "-y", store.volumes[1].address, "--master", store.url,
-                             programs=earlier, exit_status=FAILURE)
-        self.assertIn("last available", refusal.stderr)
-
-        self.start_volumes(store, store.volumes[:1])
+        download = store.run_larder("get", "/key", programs=earlier)
+        self.assertEqual(download.stdout_bytes, self.values["/key"])
         self.is_intact()
 
-    def test_its_repair_rebuild_and_master_refuse_a_coded_store(self):
+    def test_the_earlier_command_cannot_give_up_a_volume_while_another_is_down(self):
+        earlier = build_release(EARLIER)
+        store = self.start_store()
+        self.write_coded("/key")
+        offline, needed, _ = store.volumes
+        offline.stop()
+        wait_state(store, offline, "down")
+
+        refusal = run_larder("remove-volume", "--lost", "-y", needed.address, "--master", store.url,
+                             programs=earlier, exit_status=FAILURE)
+
+        self.assertIn("last available", refusal.stderr)
+        self.start_volumes(store, [offline])
+        self.is_intact()
+
+    def test_the_earlier_repair_rebuild_and_master_refuse_a_coded_store(self):
         earlier = build_release(EARLIER)
         store = self.start_store()
         self.write("/key")
-        backup = self.backup(store)[0]
+        backup, _ = self.backup(store)
         self.encode("/key")
         files = store.all_files()
-        current = store.master.argv
+        current_master = store.master.argv
 
         def refusal_of(*argv):
             """Checks that a command fails and changes no file, and returns its message."""
@@ -198,15 +260,13 @@ class EarlierRelease(Recovery):
 
         # The backup predates the fragments, so the earlier master accepts it. Only the volumes stop the
         # earlier release.
-        without_erasure = [word for previous, word in zip(["", *current], current)
-                           if "--erasure" not in previous + word]
-        old_master = from_release(earlier, without_erasure)
+        old_master = from_release(earlier, without_erasure_options(current_master))
         store.master.argv = old_master
         self.start_restored(store, backup)
         self.assertIn("412", refusal_of(*repair))
 
         # The earlier master refuses an index that the current release has rebuilt.
-        store.master.argv = current
+        store.master.argv = current_master
         self.lose_index(store)
         store.run_larder(*self.rebuild_options())
         self.assertIn("index", refusal_of(*old_master))

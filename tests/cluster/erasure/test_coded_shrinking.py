@@ -25,74 +25,91 @@ class CodedShrinking(OrchestratedTest):
             self.DISKS = machine.arguments
             super().launch(machine)
 
-    def await_fragments(self, counts):
-        """Waits until each machine has its number of fragments of every object, and no other files."""
-        def has_fragments(machine, count):
-            found = collections.Counter((key, label != "replica") for key, label, _ in files_on(machine))
-            return found == {(key, True): count for key in self.stored}
+    def await_fragments(self, fragments_per_machine):
+        """Waits until each machine has its number of fragments of every object, and no replica."""
+        def has_only_fragments(machine, count):
+            fragments_per_key = collections.Counter()
+            for key, label, _ in files_on(machine):
+                if label == "replica":
+                    return False
+                fragments_per_key[key] += 1
+            return fragments_per_key == dict.fromkeys(self.stored, count)
 
-        for machine, count in zip(self.pods, counts, strict=True):
+        for machine, count in fragments_per_machine.items():
             wait_for(f"{machine.host} has {count} fragments of each object",
-                     functools.partial(has_fragments, machine, count), every=0.1, ignoring=OSError)
+                     functools.partial(has_only_fragments, machine, count), every=0.1, ignoring=OSError)
 
-    def lose_a_disk(self):
-        """Leaves a 4+2 store whose machines have three, two and one disks, and checks its warnings."""
-        first, second, third = machines = self.new_pods(3)
-        for machine, disks in zip(machines, ["abc", "ab", "ab"]):
-            machine.arguments = list(disks)
+    def store_that_has_lost_a_disk(self):
+        """Returns the machines of a 4+2 store, with three, two and one disks, and checks its warnings.
+        `self.stored` has the store's objects."""
+        machines = self.new_pods(3)
+        first, second, third = machines
+        first.arguments = ["a", "b", "c"]
+        second.arguments = ["a", "b"]
+        third.arguments = ["a", "b"]
+        for machine in machines:
             machine.more["master"] = ["--grace=0", "--erasure-pause=0"]
             machine.options = ["--erasure", "4+2"]
         self.install(machines)
-        self.stored = self.fill(first, {f"/large/{n}": content(n) for n in range(2)})
-        self.await_fragments([2, 2, 2])
+        self.stored = self.fill(first, {"/large/0": content(0), "/large/1": content(1)})
+        self.await_fragments({first: 2, second: 2, third: 2})
 
         # The third machine loses a disk, so the first gets more fragments than the code can spare.
         third.stop()
         wipe(third / "b")
         third.arguments = ["a", "--forget", "b"]
         self.launch(third)
-        self.await_fragments([3, 2, 1])
+        self.await_fragments({first: 3, second: 2, third: 1})
 
-        # The status, `repair` and the probe all report the risk.
+        # The status and `repair` report the risk, and name both remedies.
         wait_for("the status counts the objects",
                  lambda: status(first).get("survives", {}).get("confined") == len(self.stored), every=0.1,
                  ignoring=OSError)
         advice = r"(?s)4\+2 do not survive.*Add\sdisks.*--erasure\s3\+2"
         self.assertRegex(second.run_larder("status", exit_status=1).stdout, advice)
         self.assertRegex(second.run_larder("repair", "--wait", exit_status=1).stderr, advice)
+
+        # The probe reports the risk too.
+        def reports_the_risk(machine):
+            _, text = probe(machine)
+            return "would be lost with one more machine" in text
+
         for machine in second, third:
-            wait_for(f"{machine.host} says why it is not ready",
-                     lambda machine=machine: "would be lost with one more machine" in probe(machine)[1],
+            wait_for(f"{machine.host} says why it is not ready", functools.partial(reports_the_risk, machine),
                      every=0.1, ignoring=OSError)
         self.assertFalse(passes(third))
         return machines
 
-    def assert_safe(self):
+    def assert_store_is_healthy(self, asking):
         self.await_probe(*self.pods)
-        second = self.pods[1]
-        second.run_larder("repair", "--wait")
+        asking.run_larder("repair", "--wait")
         wait_for("the status has no problem",
-                 lambda: status(second).get("problems") == [], every=0.1, ignoring=OSError)
-        second.run_larder("status")
-        self.assert_readable(second, self.stored)
+                 lambda: status(asking).get("problems") == [], every=0.1, ignoring=OSError)
+        asking.run_larder("status", exit_status=0)
+        self.assert_readable(asking, self.stored)
 
     def test_a_further_disk_helps(self):
-        *_, third = self.lose_a_disk()
+        first, second, third = self.store_that_has_lost_a_disk()
+
         third.arguments = ["a", "c"]
         self.restart(third)
-        self.await_fragments([2, 2, 2])
-        self.assert_safe()
+
+        self.await_fragments({first: 2, second: 2, third: 2})
+        self.assert_store_is_healthy(asking=second)
 
     def test_a_smaller_code_helps(self):
-        *_, third = self.lose_a_disk()
-        third.arguments, third.options = ["a"], ["--erasure", "3+2"]
+        first, second, third = self.store_that_has_lost_a_disk()
+
+        third.arguments = ["a"]
+        third.options = ["--erasure", "3+2"]
         self.restart(third)
+
         for machine in self.pods:  # The masters restart in turn, and the last may do so after the conversion.
             wait_for(f"{machine.host} uses the new code",
                      lambda machine=machine: status(machine).get("erasure", {}).get("code") == "3+2",
                      every=0.1, ignoring=OSError)
-        self.await_fragments([2, 2, 1])
-        self.assert_safe()
+        self.await_fragments({first: 2, second: 2, third: 1})
+        self.assert_store_is_healthy(asking=second)
 
 
 if __name__ == "__main__":

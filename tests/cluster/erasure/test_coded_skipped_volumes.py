@@ -13,7 +13,7 @@ from healing import wait_state
 
 
 class Rebuild(Recovery):
-    def test_a_skipped_volume_has_a_fragment_of_a_deleted_key(self):
+    def test_a_skipped_volume_does_not_bring_a_deleted_key_back(self):
         store = self.start_store(volumes=4)
         self.write("/kept")
         self.write("/deleted")
@@ -40,12 +40,14 @@ class Rebuild(Recovery):
         self.encode("/key")
 
         # Two of the three fragments are on volumes that the recovery leaves out.
-        for volume in store.volumes[1:]:
+        skipped = store.volumes[1:]
+        for volume in skipped:
             volume.stop()
-        self.assertRegex(self.recover(backup, *store.volumes[1:], status=1), "lost objects +1 ")
+        report = self.recover(backup, *skipped, status=1)
+        self.assertRegex(report, "lost objects +1 ")
 
         # The scrub finds the fragments when those volumes return.
-        self.start_volumes(store, store.volumes[1:])
+        self.start_volumes(store, skipped)
         store.run_larder("scrub", "--wait", "--patience", "1s", exit_status=ANY)
         wait_labels(store, "/key", CODED)
         self.is_intact()

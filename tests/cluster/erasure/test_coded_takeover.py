@@ -1,7 +1,8 @@
-"""After `--sole-master`, the lost machines' disks complete the objects of which the survivor has a piece.
+"""Tests that after a takeover, the disk of a lost machine can supply the fragments that an object lacks.
 
-In a takeover, one surviving machine becomes the sole master. Each of the three machines has one fragment of
-the code 2+1, and an object needs two. assert_serves() reads the objects in `self.stored`.
+In a takeover, `--sole-master` makes one surviving machine the only master. Each of the three machines has one
+disk, "a", with one fragment of the code 2+1, and an object needs two fragments. assert_serves() reads the
+objects in `self.stored`.
 """
 import json
 import signal
@@ -20,27 +21,32 @@ class Takeover(FailoverTest):
 
     @real_timeouts
     def test_an_object_is_lost_until_an_old_disk_is_copied(self):
-        first, _, survivor = machines = self.start_cluster()
+        machines = self.start_cluster()
+        first, second, survivor = machines
         self.stored |= self.fill(first, {"/large": content(1)})
 
-        def is_converted():
-            first.request("REBALANCE", "/large")
-            response = survivor.request("GET", "/large?record")
-            return self.expect(response, 200, 503).status == 200 and "labels" in json.loads(response.body)
-        wait_for("the object is converted", is_converted, every=0.1, ignoring=OSError)
+        def survivor_knows_the_fragments():
+            first.request("REBALANCE", "/large")  # This converts the object.
+            record = self.expect(survivor.request("GET", "/large?record"), 200, 503)
+            return record.status == 200 and "labels" in json.loads(record.body)
+        wait_for("the object is converted", survivor_knows_the_fragments, every=0.1, ignoring=OSError)
 
         for machine in machines:
             machine.stop(signal.SIGKILL)
-        for machine in machines:  # The replicas would stay for the grace period.
-            fragment, = (machine / "a/volume").rglob("*of2+1")
-            fragment.with_suffix("").unlink(missing_ok=True)  # A replica has the same name without a suffix.
+
+        # The test removes the replicas, which would otherwise stay for the grace period.
+        for machine in machines:
+            (fragment,) = (machine / "a/volume").rglob("*of2+1")
+            replica = fragment.with_suffix("")
+            replica.unlink(missing_ok=True)
 
         # The survivor takes over. With only one fragment, it cannot read the object.
         survivor.start("a", "--sole-master", "--replicas", "1")
-        lost = ("10.9.0.1:3001", "10.9.0.2:3001")  # These are the volume servers of the other two machines.
-        finished = survivor.run_larder("verify", "--repair", "--without", ",".join(lost), exit_status=1)
+        lost_volumes = [f"{first.host}:3001", f"{second.host}:3001"]
+        finished = survivor.run_larder("verify", "--repair", "--without", ",".join(lost_volumes),
+                                       exit_status=1)
         self.assertRegex(finished.stdout, "lost objects +1 ")
-        for volume in lost:
+        for volume in lost_volumes:
             survivor.run_larder("remove-volume", "--lost", "--yes", volume)
         self.await_sole(survivor)
         self.expect(survivor.request("GET", "/large"), 503)

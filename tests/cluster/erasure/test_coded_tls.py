@@ -1,4 +1,7 @@
-"""Volume servers cut, compute and decode fragments with TLS and a cluster secret."""
+"""Tests that volume servers create, repair and decode fragments with TLS and a cluster secret.
+
+The code 2+1 replaces an object's replicas with three fragments, of which any two suffice.
+"""
 import os
 
 from access import Secret
@@ -8,18 +11,19 @@ from converting import ConversionTest
 
 
 class SecureStore(ConversionTest):
-    code = "2+1"
+    code = "2+1"  # put_coded() stores an object, and converts it to this code.
 
-    def test_conversion_repair_and_decoding(self):
+    def test_an_object_is_converted_repaired_and_decoded(self):
         options = Authority().options() + Secret().options
         store = self.new_cluster(subvolumes=1, volume_options=options,
                                  master_options=["--erasure", self.code, *PAUSED, "--grace", "0", *options])
         key = "/~~~???"  # Its base64 has "+", "/" and "=", which the signatures cover.
-        value = self.put_coded(store, key, 3000001)  # It stores that many bytes, and converts them.
+        value = self.put_coded(store, key, size=3000001)
 
         # Each fragment in turn is lost and repaired.
-        for lost in range(3):
-            os.unlink(files_of(store, key)[lost].path)
+        for label in labels_of(self.code):
+            (fragment,) = [file for file in files_of(store, key) if file.label == label]
+            os.unlink(fragment.path)
             self.assert_reads(store, key, value)
             store.request("REBALANCE", key)  # This repairs the object.
             wait_labels(store, key, labels_of(self.code))

@@ -16,27 +16,42 @@ EARLIER = "48906a19"  # a commit from before erasure coding
 
 
 class EarlierMasters(CodedTest):
-    def test_the_index_and_its_backup_are_refused(self):
+    def test_an_earlier_master_refuses_the_index_and_leaves_it_unharmed(self):
         store = self.coded_store()
         value = self.put_coded(store, "/large")
+        store.master.stop()
+
+        self.assert_earlier_master_refuses(store, store.path("index"))
+
+        store.start_master()
+        self.assert_reads(store, "/large", value)
+
+    def test_an_earlier_master_refuses_an_index_that_was_restored_from_a_backup(self):
+        store = self.coded_store()
+        self.put_coded(store, "/large")
         backup = store.path("backup")
         store.run_larder("backup", backup)
         store.run_larder("restore", backup, "--db", store.path("restored"), master=False)
         store.master.stop()
 
-        # The earlier master refuses the index, and also an index that was restored from its backup.
-        for index in ("index", "restored"):
-            argv = from_release(build_release(EARLIER),
-                                [*store.new_master([]).argv, "--db", store.path(index)])
-            self.assertIn("corrupt", run_command(*argv, exit_status=1).stderr)
+        self.assert_earlier_master_refuses(store, store.path("restored"))
 
-        # The earlier command refuses the backup.
+    def test_an_earlier_command_refuses_the_backup(self):
+        store = self.coded_store()
+        self.put_coded(store, "/large")
+        backup = store.path("backup")
+        store.run_larder("backup", backup)
+
         refusal = run_larder("restore", backup, "--db", store.path("old"), programs=build_release(EARLIER),
                              exit_status=FAILURE)
+
         self.assertIn("format version 3", refusal.stderr)
 
-        store.start_master()
-        self.assert_reads(store, "/large", value)
+    def assert_earlier_master_refuses(self, store, index):
+        plain_master = store.new_master(options=[])
+        argv = from_release(build_release(EARLIER), [*plain_master.argv, "--db", index])
+        refusal = run_command(*argv, exit_status=1)
+        self.assertIn("corrupt", refusal.stderr)
 
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     def test_conversion_waits_for_a_master_that_is_down(self):
@@ -57,7 +72,8 @@ class EarlierMasters(CodedTest):
         # Stopping the old master does not allow the conversion.
         old.stop()
         self.expect(store.put("/large", content(1)), 201)
-        self.assertIn("not every master", store.request("REBALANCE", "/large").headers["larder-unconverted"])
+        refusal = store.request("REBALANCE", "/large")
+        self.assertIn("not every master", refusal.headers["larder-unconverted"])
         self.assertEqual(labels_on_disks(store, "/large"), ["replica"] * 3)
 
         # Upgrading it does.
