@@ -1,8 +1,10 @@
-"""The master redirects to, and relays from, a volume server that gathers an object's fragments.
+"""Tests reads of coded objects, for which the master redirects to or relays from a gathering volume server.
 
 The erasure code K+M replaces the replicas of an object with K data and M parity fragments, of which any K
-suffice. To gather is to read K fragments and assemble the object. put_coded() stores an object of LARGE bytes
-by default, and converts it. assert_reads() checks an object through the native API, and assert_object() through S3.
+suffice. To gather is to read K fragments and assemble the object. coded_store() uses 2+1 by default, and
+provides the S3 client `self.s3` and the bucket `self.bucket`. put_coded() stores an object of LARGE bytes by
+default, and converts it. assert_reads() checks an object through the native API, and assert_object() through
+S3. files_of() returns an object's fragments in the order of their numbers.
 """
 import json
 import os
@@ -37,38 +39,55 @@ def take_down(store, volume):
     wait_state(store, volume, "down")
 
 
-def sources_in(redirect):
-    """Returns the numbers of the fragments that a redirect names, in its order."""
+def fragment_numbers_in(redirect):
+    """Returns the fragments that a redirect names, in its order. Each is given as from=NUMBER-MD5-PLACE."""
     query = parse_qs(urlsplit(redirect.headers["location"]).query)
     return [int(source.split("-")[0]) for source in query["from"]]
 
 
 class ReadTest(CodedTest):
-    code = "2+1"
+    code = "2+1"  # put_coded() converts to this code, unless coded_store() has chosen another.
+
+    def assert_body(self, response, value):
+        self.expect(response, 200)
+        self.assertEqual(md5(response.body), md5(value))
 
     def assert_readable_everywhere(self, store, key, value):
         """Reads the object through both APIs, the relay and the command, and then reads ranges of it."""
         self.assert_reads(store, key, value)
         self.assert_object(key, value)
-        self.assertEqual(md5(self.ok(store.request("GET", key, query="relay")).body), md5(value))
-        self.assertEqual(md5(store.run_larder("get", key, "-").stdout_bytes), md5(value))
+        self.assert_body(store.request("GET", key, query="relay"), value)
+        download = store.run_larder("get", key, "-")
+        self.assertEqual(md5(download.stdout_bytes), md5(value))
 
-        half = len(value) // 2
-        for first, last in (0, 0), (half - 9, half + 9), (len(value) - 1, len(value) - 1):
+        middle = len(value) // 2  # Two data fragments meet near this offset.
+        end = len(value) - 1
+        for first, last in (0, 0), (middle - 9, middle + 9), (end, end):
             headers = {"Range": f"bytes={first}-{last}"}
             for response in store.get(key, **headers), self.s3.get(key, headers):
-                self.assertEqual(self.expect(response, 206).body, value[first:last + 1])
+                self.expect(response, 206)
+                self.assertEqual(response.body, value[first:last + 1])
+
+    def assert_unavailable(self, store, key):
+        """Checks that both APIs, the relay and the command fail for lack of fragments."""
+        for response in store.get(key), store.request("GET", key, query="relay"), self.s3.get(key):
+            self.expect(response, 503)
+            self.assertIn(b"fragment", response.body)
+        finished = store.run_larder("get", key, store.path("download"), exit_status=1)
+        self.assertIn("fragments can be read", finished.stderr)
 
     def begin_download(self, key):
-        """Returns a connection whose response has begun, but has not been read."""
-        connection = Raw(self.s3.port, 60 * SLOW, rcvbuf=65536).send(self.s3.request_head("GET", key))
+        """Returns an S3 connection whose response has begun, but has not been read."""
+        connection = Raw(self.s3.port, timeout=60 * SLOW, rcvbuf=65536)
         self.addCleanup(connection.close)
+        connection.send(self.s3.request_head("GET", key))
         connection.buffer = connection.sock.recv(1)
         return connection
 
     def assert_download_completes(self, connection, value):
         body = self.ok(connection.answer()).body
-        self.assertEqual((len(body), md5(body)), (len(value), md5(value)))
+        self.assertEqual(len(body), len(value))
+        self.assertEqual(md5(body), md5(value))
 
     def restart_volumes(self, store):
         for volume in store.volumes:
@@ -76,46 +95,51 @@ class ReadTest(CodedTest):
         start_together(store.volumes)
         store.catch_up()
 
-    def check_conversion_during_download(self, store, key):
-        value = content(key, HUGE)
+    def assert_download_outlasts_conversion(self, store, key, value):
+        """Stores the object as replicas, and converts it while a client downloads it."""
         self.ok(self.s3.put(key, value))
         download = self.begin_download(key)
+
         convert(store, key, self.code)
-        wait_for("the replicas are gone", lambda: len(files_of(store, key)) == 3)
+        wait_for("the replicas are gone", lambda: len(files_of(store, key)) == len(labels_of(self.code)))
         self.restart_volumes(store)  # One of them still has its replica open.
+
         self.assert_download_completes(download, value)
 
 
 class Reads(ReadTest):
-    def test_while_volumes_fail(self):
+    def test_headers_and_conditions_work_as_for_replicas(self):
         store = self.coded_store("4+2")
         key = self.bucket + "/k"
         value = self.put_coded(store, key, **HEADERS)
-        self.assert_readable_everywhere(store, key, value)
 
-        # The object's headers and conditions work as they do for replicas.
         expected = {**HEADERS, "etag": etag(value), "content-length": str(LARGE)}
         for response in store.request("HEAD", key), self.s3.head(key):
-            self.assertEqual({name: self.ok(response).headers[name] for name in expected}, expected)
-        self.expect(store.get(key, If_None_Match=etag(value)), 304)
-        self.assertEqual(store.request("GET", key, follow=False).headers["key-balance"], "balanced")
+            self.ok(response)
+            self.assertEqual({name: response.headers[name] for name in expected}, expected)
 
-        # With two volumes down, the redirect names their fragments last.
-        files = files_of(store, key)
-        for file in files[0], files[2]:
-            take_down(store, file.volume)
-        self.assertEqual(sources_in(store.request("GET", key, follow=False))[4:], [1, 3])
+        self.expect(store.get(key, If_None_Match=etag(value)), 304)
+
+        redirect = store.request("GET", key, follow=False)
+        self.assertEqual(redirect.headers["key-balance"], "balanced")
+
+    def test_a_4_plus_2_object_is_readable_until_a_third_volume_fails(self):
+        store = self.coded_store("4+2")
+        key = self.bucket + "/k"
+        value = self.put_coded(store, key, **HEADERS)
+        volume_with = {file.label: file.volume for file in files_of(store, key)}
+        self.assert_readable_everywhere(store, key, value)
+
+        # With two volumes down, the redirect names their fragments after the four available ones.
+        take_down(store, volume_with["1of4+2"])
+        take_down(store, volume_with["3of4+2"])
+        redirect = store.request("GET", key, follow=False)
+        self.assertEqual(fragment_numbers_in(redirect)[4:], [1, 3])
         self.assert_readable_everywhere(store, key, value)
 
         # A third volume is one too many.
-        take_down(store, files[5].volume)
+        take_down(store, volume_with["6of4+2"])
         self.assert_unavailable(store, key)
-
-    def assert_unavailable(self, store, key):
-        for response in store.get(key), store.request("GET", key, query="relay"), self.s3.get(key):
-            self.assertIn(b"fragment", self.expect(response, 503).body)
-        finished = store.run_larder("get", key, store.path("download"), exit_status=1)
-        self.assertIn("fragments can be read", finished.stderr)
 
     def test_missing_fragments_never_give_404(self):
         store = self.coded_store()
@@ -127,7 +151,7 @@ class Reads(ReadTest):
         for file in lost:
             os.rename(file.path, store.path(file.label))
         self.assert_unavailable(store, key)
-        wait_for("the key is checked", lambda: len(store.record(key).get("missing", ())) == 2)
+        wait_for("the record lists both as missing", lambda: len(store.record(key).get("missing", ())) == 2)
 
         # One of them returns.
         os.rename(store.path(lost[0].label), lost[0].path)
@@ -144,69 +168,100 @@ class Reads(ReadTest):
         # The third server gathers, and needs the fragment of the avoided server.
         redirect = self.expect(store.request("GET", key, query="avoid=" + first.address, follow=False), 302)
         self.assertIs(store.volume_of(redirect.headers["location"]), third)
-        self.assertEqual(md5(self.ok(fetch("GET", redirect.headers["location"])).body), md5(value))
+        self.assert_body(fetch("GET", redirect.headers["location"]), value)
 
         # The read works even if both running servers are avoided. A client may avoid a server because it has
         # missed a replica there, which does not mean that the server cannot gather.
         response = store.request("GET", key, query=f"avoid={first.address},{third.address}")
-        self.assertEqual(md5(self.ok(response).body), md5(value))
+        self.assert_body(response, value)
 
-    def test_a_redirect_from_before_the_conversion(self):
+    def test_a_redirect_from_before_the_conversion_still_leads_to_the_object(self):
         store = self.coded_store(subvolumes=3)
         value = content(1)
         self.expect(store.put("/k", value), 201)
-        url = store.request("GET", "/k", follow=False).headers["location"]
+        url_of_replica = store.request("GET", "/k", follow=False).headers["location"]
+
         convert(store, "/k", self.code)
         wait_labels(store, "/k", labels_of(self.code))
-        self.assertEqual(md5(self.ok(fetch("GET", url)).body), md5(value))
 
-    def test_stat_ls_and_the_console(self):
+        self.assert_body(fetch("GET", url_of_replica), value)
+
+    def test_stat_lists_the_fragments(self):
         store = self.coded_store()
-        value = self.put_coded(store, "/k")
+        self.put_coded(store, "/k")
 
-        # `stat` lists the fragments.
         stat = store.run_larder("stat", "/k")
+
         self.assertIn("fragments:  3\n", stat.stdout)
         self.assertIn(f"there, fragment 2of2+1, {LARGE // 2} bytes\n", stat.stdout)
         self.assertNotIn("wanted", stat.output)
 
-        # `ls` and the console show the MD5 and the size of the object, and not of a fragment. The
-        # columns are STATE GENERATION MD5 COPIES KEY, and the first two fragments count as one copy.
+    def test_stat_names_a_missing_fragment_and_fails(self):
+        store = self.coded_store()
+        self.put_coded(store, "/k")
+        _, second_fragment, _ = files_of(store, "/k")
+        os.remove(second_fragment.path)
+
+        stat = store.run_larder("stat", "--json", "/k", exit_status=1).json()
+
+        states = {file["label"]: file["state"] for file in stat["replicas"]}
+        self.assertEqual(states, {"1of2+1": "there", "2of2+1": "MISSING", "3of2+1": "there"})
+
+    def test_ls_shows_the_md5_and_the_size_of_the_object(self):
+        store = self.coded_store()
+        value = self.put_coded(store, "/k")
+
+        # The columns are STATE GENERATION MD5 COPIES KEY, and the first two fragments count as one copy.
         finished = store.run_larder("ls", "-l", "/k")
         self.assertEqual(finished.stdout.split(), ["live", "0", md5(value), "2", "/k"])
-        listed, = store.run_larder("ls", "--json", "/k").json()["keys"]
-        self.assertEqual((listed["labels"], listed["size"], listed["few"]), (labels_of("2+1"), LARGE, False))
+
+        (listed,) = store.run_larder("ls", "--json", "/k").json()["keys"]
+        self.assertEqual(listed["labels"], labels_of("2+1"))
+        self.assertEqual(listed["size"], LARGE)
+        self.assertIs(listed["few"], False)  # The object is not under-replicated.
+
+    def test_the_console_shows_the_md5_of_the_object_and_downloads_it(self):
+        store = self.coded_store()
+        value = self.put_coded(store, "/k")
+
         with Console(store) as console:
             self.assertIn(md5(value), console.text("/object?key=/k"))
-            self.assertEqual(md5(self.ok(console.get("/download?key=/k")).body), md5(value))
-
-        # `stat` names a missing fragment and fails.
-        os.remove(files_of(store, "/k")[1].path)
-        files = store.run_larder("stat", "--json", "/k", exit_status=1).json()["replicas"]
-        self.assertEqual({file["label"]: file["state"] for file in files},
-                         {"1of2+1": "there", "2of2+1": "MISSING", "3of2+1": "there"})
+            self.assert_body(console.get("/download?key=/k"), value)
 
 
 class Downloads(ReadTest):
-    def test_conversion_restarts_and_an_overwrite(self):
+    def test_a_download_outlasts_the_conversion_of_its_object(self):
         store = self.coded_store()
         key = self.bucket + "/k"
-        self.check_conversion_during_download(store, key)
-        value = content(key, HUGE)
 
-        # Two downloads, through S3 and with the command, outlast a restart of all volumes.
-        download = self.begin_download(key)
+        self.assert_download_outlasts_conversion(store, key, content(key, HUGE))
+
+    def test_downloads_through_s3_and_the_command_outlast_a_restart_of_all_volumes(self):
+        store = self.coded_store()
+        key = self.bucket + "/k"
+        value = self.put_coded(store, key, size=HUGE)
+        s3_download = self.begin_download(key)
+
+        # run_larder() would wait for the command's end, but the test must act during the download.
         command = [BIN + "/larder", "get", "--master", store.url, key, "-"]
         with subprocess.Popen(command, stdout=subprocess.PIPE) as getter:
-            first = getter.stdout.read(1)
+            first_byte = getter.stdout.read(1)
             self.restart_volumes(store)
-            self.assertEqual((md5(first + getter.stdout.read()), getter.wait()), (md5(value), 0))
-        self.assert_download_completes(download, value)
+            rest = getter.stdout.read()
 
-        # A download outlasts an overwrite.
+        self.assertEqual(getter.returncode, 0)
+        self.assertEqual(md5(first_byte + rest), md5(value))
+        self.assert_download_completes(s3_download, value)
+
+    def test_a_download_outlasts_an_overwrite(self):
+        store = self.coded_store()
+        key = self.bucket + "/k"
+        value = self.put_coded(store, key, size=HUGE)
         download = self.begin_download(key)
+
         self.ok(self.s3.put(key, b"new"))
         wait_labels(store, key, ["replica"] * 3)
+
         self.assert_download_completes(download, value)
 
     @no_stalls
@@ -219,8 +274,10 @@ class Downloads(ReadTest):
             volume.argv += ["--listen", f"127.0.0.{number}"]
             volume.address = f"127.0.0.{number}:{volume.port}"
             volume.url = "http://" + volume.address
-        few = "--max-connections", "31"  # This leaves too few for the master to read fragments itself.
-        store.master = store.new_master([*store.master_options, *few, "--advertise", store.master.address])
+
+        # With so few connections, the master leaves the gathering to a volume server.
+        store.master = store.new_master([*store.master_options, "--max-connections", "31",
+                                         "--advertise", store.master.address])
         start_together(store.volumes)
         store.start_master()
 
@@ -250,39 +307,54 @@ class Indexes(ReadTest, BackupTest):
 
         # The index loses the object's metadata, which is in the entry "!i" + KEY.
         store.master.stop()
-        write_index(store.path("index"), {b"!i" + key.encode(): "unusable"})
+        entry = b"!i" + key.encode()
+        write_index(store.path("index"), {entry: "unusable"})
         store.start_master()
         self.assert_object(key, value, {**HEADERS, "last-modified": modified, "etag": etag(value)})
 
-    def test_a_record_with_both_forms(self):
-        """Every location fails for its replica, but can still gather."""
+    def start_with_record_of_missing_replicas(self, store, key, value):
+        """Restarts the master with a record that lists a replica beside each fragment. No replica exists,
+        so every location fails for its replica, but can still gather."""
+        record = store.record(key)
+        fragments = [f"{label}@{volume}" for label, volume in zip(record["labels"], record["volumes"])]
+        replicas = [f"replica@{volume}" for volume in record["volumes"]]
+        files = ",".join(fragments + replicas)
+
+        # The format is "L2 STATE GENERATION NAMING MD5 LABEL@LOCATION,... MANIFEST".
+        text = f"L2 live 0 {record['naming']} {md5(value)} {files} {record['manifests'][0]}"
+        store.master.stop()
+        store.client.close()
+        write_index(store.path("index"), {key.encode(): text})
+        store.start_master()
+
+    def test_a_native_read_uses_the_fragments_if_the_listed_replicas_are_missing(self):
         store = self.coded_store()
         key = self.bucket + "/k"
         value = self.put_coded(store, key)
 
-        # This record lists a replica beside each fragment, but no replica exists. The format is
-        # "L2 STATE GENERATION NAMING MD5 LABEL@LOCATION,... MANIFEST".
-        record = store.record(key)
-        files = map("{}@{}".format, record["labels"] + ["replica"] * 3, record["volumes"] * 2)
-        text = f"L2 live 0 {record['naming']} {md5(value)} {','.join(files)} {record['manifests'][0]}"
+        self.start_with_record_of_missing_replicas(store, key, value)
 
-        # Each API gets a new copy of the record.
-        for read in lambda: self.assert_reads(store, key, value), lambda: self.assert_object(key, value):
-            store.master.stop()
-            store.client.close()
-            write_index(store.path("index"), {key.encode(): text})
-            store.start_master()
-            read()
+        self.assert_reads(store, key, value)
 
-    def test_a_restored_index(self):
+    def test_an_s3_read_uses_the_fragments_if_the_listed_replicas_are_missing(self):
         store = self.coded_store()
-        long = "x" * 300  # Its fragments are not in the directory of its replicas.
-        kept = {key: self.put_coded(store, key)
-                for key in (self.bucket + "/kept", self.bucket + "/kept" + long)}
+        key = self.bucket + "/k"
+        value = self.put_coded(store, key)
+
+        self.start_with_record_of_missing_replicas(store, key, value)
+
+        self.assert_object(key, value)
+
+    def test_a_restored_index_serves_only_the_objects_whose_files_have_not_changed(self):
+        store = self.coded_store()
+        long_name = "x" * 300  # The fragments of such a key are not in the directory of its replicas.
+        kept = {}
+        for key in self.bucket + "/kept", self.bucket + "/kept" + long_name:
+            kept[key] = self.put_coded(store, key)
         self.put_coded(store, "/unlinked")
         self.expect(store.put("/converted", content(1)), 201)
         self.patiently(lambda: versioning(self.s3, self.bucket), 200)
-        replaced = self.bucket + "/" + long
+        replaced = self.bucket + "/" + long_name
         self.ok(self.s3.put(replaced, b"old"))
         path, _ = self.backup(store)
 
@@ -305,33 +377,42 @@ class Indexes(ReadTest, BackupTest):
 class Modes(ReadTest, ShardedS3Test, MastersTest):
     cluster_class = S3Masters
 
-    def test_a_follower(self):
+    def test_a_follower_serves_a_coded_object(self):
         store = self.new_masters(masters=2, etcds=1, subvolumes=1, master_options=[*CODED, "--grace", "0"])
-        self.use_new_bucket(store.writer())
+        leader = store.writer()
+        self.use_new_bucket(leader)
         key = self.bucket + "/k"
         value = self.put_coded(store, key)
-        follower, = store.followers()
-        self.s3 = endpoint_of(follower)
-        self.wait_same(store)
-        self.assertEqual(md5(self.ok(store.get_at(follower, key)).body), md5(value))
+        (follower,) = store.followers()
+        self.wait_same(store)  # Both masters now have the same index.
 
+        self.assert_body(store.get_at(follower, key), value)
+
+        # Its S3 endpoint serves the object even without the first fragment.
         files_of(store, key)[0].volume.kill()
+        self.s3 = endpoint_of(follower)
         self.assert_object(key, value)
 
-    def test_a_key_of_another_shard(self):
-        store = self.sharded(2, *CODED, volumes=3)
-        key = store.key_of(store.joined[0], self.bucket + "/k")
+    def test_a_download_through_another_shard_outlasts_the_conversion(self):
+        shard_count = 2
+        store = self.sharded(shard_count, *CODED, volumes=3)  # Only the first shard has an S3 endpoint.
+        _, second_shard = store.shards
+        key = store.key_of(second_shard, self.bucket + "/k")
+        value = content(key, HUGE)
 
         # convert() reads the record, and must follow the redirect to the other shard for that.
         store.record = lambda key: json.loads(store.request("GET", key, query="record").body)
-        self.check_conversion_during_download(store, key)
-        self.assert_reads(store, key, content(key, HUGE))
 
-    def test_tls_and_a_cluster_secret(self):
+        self.assert_download_outlasts_conversion(store, key, value)
+        self.assert_reads(store, key, value)
+
+    def test_an_object_is_decoded_with_tls_and_a_cluster_secret(self):
         options = Authority().options() + Secret().options
         store = self.new_cluster(subvolumes=1, volume_options=options,
                                  master_options=[*CODED, "--grace", "0", *options])
         value = self.put_coded(store, "/k")
+
         take_down(store, files_of(store, "/k")[0].volume)
+
         self.assert_reads(store, "/k", value)
-        self.assertEqual(md5(self.ok(store.request("GET", "/k", query="relay")).body), md5(value))
+        self.assert_body(store.request("GET", "/k", query="relay"), value)

@@ -23,34 +23,39 @@ EAGER_AUDIT = ("--orphan-after", "1ms")  # The audit may remove an orphan at onc
 
 
 class InterruptedTest(ConversionTest):
-    def test_all_servers_are_killed(self):
+    def test_nothing_is_lost_if_all_servers_are_killed(self):
         store = self.relayed_store(*EAGER_AUDIT, "--grace", "2s")
         self.stop_after_each_step(store)
+
         for server in store.servers():
             server.kill()
         self.release_all()
         start_together(store.volumes)
         store.start_master()
+
         self.assert_nothing_lost(store)
 
-    def finish_and_lose_index(self, store):
+    def finish_conversions_and_lose_index(self, store):
         self.release_all()
         self.pool.shutdown()  # This waits for the REBALANCE requests that were held.
         store.run_larder("rebalance")
         store.wait_idle()
         self.lose_index(store)
 
-    def test_a_backup_is_restored_after_the_replicas_are_gone(self):
+    def test_nothing_is_lost_if_a_backup_is_restored_after_the_replicas_are_gone(self):
         store = self.relayed_store(*EAGER_AUDIT)
         self.stop_after_each_step(store)
         backup, _ = self.backup(store)
-        self.finish_and_lose_index(store)
+        self.finish_conversions_and_lose_index(store)
+
         self.start_restored(store, backup)
-        self.repair(store)
+        self.repair(store)  # This runs `larder verify --repair`.
+
         self.assert_nothing_lost(store)
 
-    def test_a_copy_of_the_index_returns_unnoticed_after_the_replicas_are_gone(self):
-        """The disks' owner files would reveal the older index, so they go back in time with it."""
+    def test_nothing_is_lost_if_an_older_index_returns_unnoticed_after_the_replicas_are_gone(self):
+        """Each disk's owner file records the master's last run. Those files would reveal the older index,
+        so they go back in time with it."""
         store = self.relayed_store(*EAGER_AUDIT)
         self.stop_after_each_step(store)
 
@@ -60,7 +65,7 @@ class InterruptedTest(ConversionTest):
         store.master.resume()
 
         # The older index and the older owner files return after the conversions have finished.
-        self.finish_and_lose_index(store)
+        self.finish_conversions_and_lose_index(store)
         shutil.move(store.path("saved"), store.path("index"))
         for volume in store.volumes:
             volume.stop()
@@ -76,22 +81,27 @@ class InterruptedTest(ConversionTest):
 
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     @real_timeouts
-    def test_the_leader_is_deposed_and_continues(self):
+    def test_nothing_is_lost_if_a_replaced_leader_continues_its_conversions(self):
         store = self.relayed_store(*EAGER_AUDIT, "--voltimeout", "60s", kind=Masters, masters=1, etcds=1)
         deposed = store.master
         successor = store.add_master()
-        successor.argv[successor.argv.index("--s3") + 1] = str(free_port())
+        successor.argv[successor.argv.index("--s3") + 1] = str(free_port())  # It needs a port of its own.
         successor.start()
         store.settle()
 
         # The leader stalls in the middle of its conversions, and continues them after it has been replaced.
         self.stop_after_each_step(store)
         deposed.pause()
-        wait_for("the follower leads", lambda: (store.state(successor) or {}).get("role") == "writer")
+
+        def successor_leads():
+            state = store.state(successor)
+            return state is not None and state["role"] == "writer"
+        wait_for("the follower leads", successor_leads)
         self.release_all()
         deposed.resume()
-        self.pool.shutdown()
+        self.pool.shutdown()  # This waits for the REBALANCE requests that were held.
 
+        # The checks go to the new leader.
         store.url = successor.url
         self.s3 = endpoint_of(successor)
         store.settle()

@@ -22,39 +22,57 @@ REPLICAS = ["replica"] * 3
 class YieldTest(ConversionTest):
     """The traps are released only after the other operation has ended, so it cannot have waited."""
 
-    def test_edits_do_not_wait(self):
-        store = self.relayed_store("--overwrite")
+    def interrupt_conversion_at_each_step(self, store, edit):
+        """For each step, stores an object, holds its conversion there, and calls edit(key). Checks that the
+        conversion fails with 409. Returns the keys once the master has cleaned up."""
+        steps = {"/at-cut": CUT, "/at-encode": ENCODE, "/at-prove": PROVE, "/at-seal": SEAL}
+        for key, step in steps.items():
+            self.expect(store.put(key, content(key)), 201)
+            rebalance = self.stop_at(store, step, key, action="hold response")
+            edit(key)
+            self.expect(rebalance.result(), 409)
 
-        # At each step, a DELETE or PUT succeeds and the conversion fails with 409.
-        for n, step in enumerate([CUT, ENCODE, PROVE, SEAL]):
-            for method, body, status in ("DELETE", None, 204), ("PUT", b"new", 201):
-                key = "/%s/%d" % (method, n)
-                self.expect(store.put(key, content(key)), 201)
-                rebalance = self.stop_at(store, step, key, "hold response")
-                self.expect(store.request(method, key, body), status)
-                self.expect(rebalance.result(), 409)
-
-        # The abandoned conversions leave no fragments.
         self.release_all()
         store.wait_idle()
-        for n in range(4):
-            self.expect(store.get("/DELETE/%d" % n), 404)
-            self.assertEqual(labels_on_disks(store, "/DELETE/%d" % n), [])
-            self.assert_reads(store, "/PUT/%d" % n, b"new")
-            self.assertEqual(labels_on_disks(store, "/PUT/%d" % n), REPLICAS)
+        return list(steps)
 
-    def test_the_job_yields_a_noncurrent_version_and_stops_with_the_master(self):
+    def test_a_delete_ends_a_conversion_at_any_step_and_leaves_no_file(self):
+        store = self.relayed_store("--overwrite")
+
+        def delete(key):
+            self.expect(store.delete(key), 204)
+
+        keys = self.interrupt_conversion_at_each_step(store, delete)
+
+        for key in keys:
+            self.expect(store.get(key), 404)
+            self.assertEqual(labels_on_disks(store, key), [], key)
+
+    def test_an_overwrite_ends_a_conversion_at_any_step_and_leaves_no_fragment(self):
+        store = self.relayed_store("--overwrite")
+
+        def overwrite(key):
+            self.expect(store.put(key, b"new"), 201)
+
+        keys = self.interrupt_conversion_at_each_step(store, overwrite)
+
+        for key in keys:
+            self.assert_reads(store, key, b"new")
+            self.assertEqual(labels_on_disks(store, key), REPLICAS, key)
+
+    def test_the_background_job_holds_up_neither_the_delete_of_a_version_nor_a_shutdown(self):
         store = self.relayed_store()
         version = self.ok(self.s3.put(self.object_key, content(1))).headers["x-amz-version-id"]
         self.put()  # A newer, small version makes the first one noncurrent.
         self.expect(store.put("/other", content(2)), 201)
+
+        # The background job starts, and both of its conversions are held.
         traps = [self.trap(PROVE, self.object_key), self.trap(PROVE, "/other")]
-        with racing():
+        with racing():  # The harness must not wait for the held conversions.
             self.restart_with(store, "--erasure", "2+1", *IMMEDIATE)
         for trap in traps:
             trap.wait()
 
-        # Conversions in progress hold up neither the delete of a version nor the master's shutdown.
         self.expect(self.s3.delete(self.object_key, versionId=version), 204)
         store.master.stop()
         self.assertNotIn("requests-cut-off", store.master.log_text())
@@ -69,10 +87,12 @@ class YieldTest(ConversionTest):
         store = self.relayed_store()
         self.put_coded(store, "/key")
         self.restart_with(store, "--erasure", "off")
-        self.stop_at(store, DECODE, "/key", "hold response")
+
+        self.stop_at(store, DECODE, "/key", action="hold response")
         self.expect(store.delete("/key"), 204)
         self.release_all()
         store.wait_idle()
+
         self.assertEqual(labels_on_disks(store, "/key"), [])
 
     def test_a_decoding_that_arrives_after_a_delete_stores_nothing(self):
@@ -100,12 +120,16 @@ class YieldTest(ConversionTest):
 
     def test_a_shard_move_does_not_wait_and_the_new_shard_adopts_the_code(self):
         store = self.relayed_store(kind=Shards)
-        key = next(key for key in map("/key{}".format, range(100)) if owner(key, [1, 2]) == 2)
+        candidates = (f"/key{number}" for number in range(100))
+        key = next(key for key in candidates if owner(key, [1, 2]) == 2)  # It will move to the second shard.
         self.expect(store.put(key, content(key)), 201)
         self.stop_at(store, PROVE, key)
-        with racing():
+
+        with racing():  # The harness must not wait for the held conversion.
             shard = store.join(["--grace", "0", *IMMEDIATE])
         self.assertIn(key, store.own_keys(shard))
+
+        # The new shard has no --erasure of its own.
         self.release_all()
         wait_for("the shard converts the key", lambda: labels_on_disks(store, key) == labels_of("2+1"))
         self.assert_reads(store, key, content(key))
@@ -116,22 +140,28 @@ class ProofTest(ConversionTest):
         """The proof does not read the first data fragment, and must still notice that it is wrong."""
         store = self.relayed_store()
 
-        for count, (key, transfer) in enumerate([("/parity", PARITY_DATA), ("/data", FIRST_DATA)], 1):
+        def assert_flipped_bit_is_caught(key, transfer, failed_proofs):
             self.expect(store.put(key, content(key)), 201)
 
-            # The failed proof is reported, and the replicas remain.
-            trap = self.trap(transfer, key, "flip")
-            done = store.run_larder("rebalance", exit_status=1)
-            self.assertRegex(done.stderr, "cannot convert %s: .*MD5" % key)
-            self.assertIn("1 not converted", done.stdout)
-            self.assertEqual(store.admin("/admin/status")["erasure"]["failed_proofs"], count)
+            # The failed proof is reported.
+            trap = self.trap(transfer, key, action="flip")
+            rebalance = store.run_larder("rebalance", exit_status=1)
+            self.assertRegex(rebalance.stderr, f"cannot convert {key}: .*MD5")
+            self.assertIn("1 not converted", rebalance.stdout)
+            self.assertEqual(store.admin("/admin/status")["erasure"]["failed_proofs"], failed_proofs)
             self.assertIn(key, store.run_larder("status", exit_status=ANY).stdout)
+
+            # The replicas remain, and the fragments are removed.
             store.wait_idle()
-            self.assertEqual((labels_in_record(store, key), labels_on_disks(store, key)),
-                             (REPLICAS, REPLICAS))
+            self.assertEqual(labels_in_record(store, key), REPLICAS)
+            self.assertEqual(labels_on_disks(store, key), REPLICAS)
 
             # The next attempt succeeds and clears the report.
             trap.release()
             convert(store, key, "2+1")
             self.assert_reads(store, key, content(key))
             self.assertNotIn(key, store.run_larder("status", exit_status=ANY).stdout)
+
+        # The status counts all failed proofs of the master's run.
+        assert_flipped_bit_is_caught("/parity", PARITY_DATA, failed_proofs=1)
+        assert_flipped_bit_is_caught("/data", FIRST_DATA, failed_proofs=2)

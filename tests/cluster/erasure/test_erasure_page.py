@@ -1,4 +1,4 @@
-"""The procedures of larder-erasure(7) work as written.
+"""Tests that the procedures of larder-erasure(7) work as written.
 
 procedures.run() runs the commands of a section of that page. `fill` has the values of its placeholders, and
 `instead` replaces commands. In a takeover, one machine becomes the sole master. If the other machines return,
@@ -28,25 +28,27 @@ class Page(CodedTest):
             self.skipTest("getfattr is not installed")
         store = self.coded_store("4+2", "--overwrite")
         key = "/photos/??? a.jpg"
-        for value in b"replaced", content(key):
-            self.expect(store.put(key, value), 201, 204)
+        self.expect(store.put(key, b"replaced"), 201, 204)  # The procedure must cope with an overwritten key.
+        self.expect(store.put(key, content(key)), 201, 204)
 
-        # The first procedure converts the object.
+        # The first procedure converts the object. The store has the code already, so that step is skipped.
         already_set = {"larder config set erasure 4+2": lambda: None}
-        self.assertIn("4+2", procedures.run(store, PAGE, "Turn it on", instead=already_set))
+        output = procedures.run(store, PAGE, "Turn it on", instead=already_set)
+        self.assertIn("4+2", output)
         wait_labels(store, key, labels_of("4+2"))
 
-        # The second joins its fragments without larder.
+        # The second procedure joins the fragments without larder, in an empty directory.
         store.master.stop()
-        first, = pathlib.Path(store.dir).glob("*/??/??/*.1of4+2")
+        (first_fragment,) = pathlib.Path(store.dir).glob("*/??/??/*.1of4+2")
         shell = types.SimpleNamespace(dir=store.path("empty"), url=store.url)  # It stands for a cluster.
         os.mkdir(shell.dir)
-        fill = {"DIRS": [volume.dir for volume in store.volumes], "KEY": key, "NAME": first.stem}
-        procedures.assert_shown(PAGE, CAT, procedures.run(shell, PAGE, CAT, fill))
+        fill = {"DIRS": [volume.dir for volume in store.volumes], "KEY": key, "NAME": first_fragment.stem}
+        output = procedures.run(shell, PAGE, CAT, fill)
+        procedures.assert_shown(PAGE, CAT, output)
         self.assertTrue(pathlib.Path(shell.dir, "object").read_bytes() == content(key))
 
         # That procedure notices a corrupt fragment.
-        first.write_bytes(b"corrupt")
+        first_fragment.write_bytes(b"corrupt")
         with self.assertRaisesRegex(AssertionError, "object: FAILED"):
             procedures.run(shell, PAGE, CAT, fill)
 
@@ -54,14 +56,15 @@ class Page(CodedTest):
 @real_timeouts
 class Takeover(SnapshotTest):
     def test_fragments_come_back_from_the_volumes_that_were_set_aside(self):
-        first, second, third = machines = self.new_hosts(3)
+        machines = self.new_hosts(3)
+        first, second, third = machines
         first.options += ["--erasure", "2+1"]
         for machine in machines:
             machine.more["master"] = ["--grace=0", "--erasure-pause=1s"]
         self.start_cluster(*machines)
         coded = self.fill(first, {"/large": content(1)})
 
-        # holds() returns the keys of which a disk has a replica.
+        # holds() returns the keys of which the machine's disk "a" has a replica.
         def has_only_fragments():
             is_coded = status(third)["erasure"]["coded_keys"]
             return is_coded and not any(machine.holds("a", coded) for machine in machines)
@@ -72,6 +75,8 @@ class Takeover(SnapshotTest):
         ip([f"route add blackhole {host}" for host in lost], third.prefix)
         third.stop()
         third.launch("a", "--sole-master")
+
+        # The status has "restored" until `verify --repair` has checked the index against the disks.
         wait_for("the survivor's master runs",
                  lambda: status(third).get("restored"), every=0.1, ignoring=OSError)
 
@@ -86,8 +91,8 @@ class Takeover(SnapshotTest):
         ip([f"route del blackhole {host}" for host in lost], third.prefix)
         self.await_returned(first, second)
         self.await_cluster(*machines)
-        old = [f"{path}/" for machine in (first, second) for path in machine.top.glob("a/volume.old-*")]
-        self.assertEqual(len(old), 2)
+        set_aside = [*first.top.glob("a/volume.old-*"), *second.top.glob("a/volume.old-*")]
+        self.assertEqual(len(set_aside), 2)
         self.expect(third.request("GET", "/large"), 503)
 
         # The machines advise keeping those directories until these commands succeed.
@@ -95,7 +100,8 @@ class Takeover(SnapshotTest):
         third.run_larder("verify", "--settle", "1ms", exit_status=1)
 
         # One of those directories has the second fragment that the object needs.
-        self.assertIn("Recovered", third.run_larder("recover", old[0], exit_status=ANY).stdout)
+        recovery = third.run_larder("recover", f"{set_aside[0]}/", exit_status=ANY)
+        self.assertIn("Recovered", recovery.stdout)
         self.assert_readable(third, coded)
         wait_for("the store is intact",
                  lambda: "all is well" in third.run_larder("verify", "--deep", exit_status=ANY).stdout,

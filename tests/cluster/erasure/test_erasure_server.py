@@ -1,4 +1,4 @@
-"""`larder server` remembers --erasure, shares it between machines, and says what it means for the store.
+"""Tests that `larder server` remembers --erasure, shares it between machines, and explains its effect.
 
 The letters "a", "b" and so on are a machine's disks, and start() and restart() return the banner that it
 prints. record() is the machine's own members.json. The roster is the store's list of machines and of their
@@ -12,46 +12,74 @@ from supervised import LARDER, ServerTest, wipe
 from timing import races
 from waiting import wait_for
 
+BEFORE_ERASURE_CODING = "48906a19"  # a commit
+DISKS = ["a", "b", "c"]
+
 
 def code_of(machine):
     return status(machine).get("erasure", {}).get("code")
 
 
 class OneMachine(ServerTest):
-    def test_the_code_is_remembered(self):
+    def test_a_store_without_a_code_does_not_mention_erasure_coding(self):
         store = self.local_machine()
 
-        # A store without a code mentions neither "Erasure" nor "erasure".
-        self.assertNotIn("rasure", store.start(*"abc"))
-        self.assertNotIn("erasure", (store / "a/members.json").read_text())
-        store.stop()
+        banner = store.start(*DISKS)
 
-        # The code of one run applies to the next.
-        store.run(*"abc", "--erasure", "2 + 1", "--setup-only")
-        banner = store.start(*"abc")
+        self.assertNotIn("erasure", banner.lower())
+        self.assertNotIn("erasure", (store / "a/members.json").read_text())
+
+    def test_the_code_of_one_run_applies_to_the_next(self):
+        store = self.local_machine()
+        store.start(*DISKS)
+        store.stop()
+        store.run(*DISKS, "--erasure", "2 + 1", "--setup-only")
+
+        banner = store.start(*DISKS)
+
         self.assertIn("are converted to the erasure code 2+1", banner)
         self.assertRegex(banner, r"WARNING: .*2\+1.*surviv")
 
-        # A new code survives the loss of the index.
-        self.assertIn("No object is converted to the erasure code 4+2",
-                      store.restart(*"abc", "--erasure", "4+2"))
+    def test_a_new_code_survives_the_loss_of_the_index(self):
+        store = self.local_machine()
+        store.start(*DISKS, "--erasure", "2+1")
+        banner = store.restart(*DISKS, "--erasure", "4+2")
+        self.assertIn("No object is converted to the erasure code 4+2", banner)  # It needs six disks.
         store.stop()
+
         shutil.rmtree(store / "a/index")
-        store.start(*"abc", "--replace", "a")
+        store.start(*DISKS, "--replace", "a")
+
         self.assertEqual(code_of(store), "4+2")
 
-        # The master's own option also counts.
+    def test_an_option_of_the_master_replaces_the_remembered_code(self):
+        store = self.local_machine()
+        store.start(*DISKS, "--erasure", "4+2")
+
         store.more["master"] = ["--erasure=OFF"]
-        self.assertIn("turned back into replicas", store.restart(*"abc"))
+        banner = store.restart(*DISKS)
+
+        self.assertIn("turned back into replicas", banner)
         self.assertEqual(store.record()["erasure"], "off")
 
     def test_a_code_that_is_as_safe_as_the_replicas_gets_no_warning(self):
-        self.assertNotIn("WARNING", self.local_machine().start(*"abcd", "--erasure", "2+2"))
+        store = self.local_machine()
+
+        banner = store.start("a", "b", "c", "d", "--erasure", "2+2")
+
+        self.assertNotIn("WARNING", banner)
 
     def test_a_malformed_code_is_refused(self):
         store = self.local_machine()
-        for code in "", "4", "2+3", "EC:2":  # A code may not have more parity than data fragments.
-            self.assert_refused(store, ["a", "--erasure", code], "such as 4+2", status=2)
+        codes = {
+            "empty": "",
+            "no parity": "4",
+            "more parity than data fragments": "2+3",
+            "MinIO's notation": "EC:2",
+        }
+        for case, code in codes.items():
+            with self.subTest(case):
+                self.assert_refused(store, ["a", "--erasure", code], "such as 4+2", status=2)
 
 
 class ThreeMachines(FailoverTest):
@@ -64,39 +92,50 @@ class ThreeMachines(FailoverTest):
                      lambda machine=machine: uses_code(machine), every=0.1, ignoring=OSError)
 
     def test_an_outdated_command_does_not_undo_a_change(self):
-        first, second, third = machines = self.start_cluster()
+        machines = self.start_cluster()
+        first, second, third = machines
+
+        # The second machine chooses "off", and the third later chooses 2+1.
         second.restart("a", "--erasure", "off")
         self.await_code("off", *machines)
         third.restart("a", "--erasure", "2+1")
         self.await_code("2+1", *machines)
 
-        # The second machine repeats its old option, after a restart and after the loss of its disk.
+        # The second machine repeats its old option after a restart.
         ignored = "--erasure off is ignored, because another machine has chosen 2+1"
-        self.assertIn(ignored, second.restart("a", "--erasure", "off"))
+        banner = second.restart("a", "--erasure", "off")
+        self.assertIn(ignored, banner)
+
+        # It repeats the option after the loss of its disk too.
         second.stop()
         wipe(second / "a")
-        self.assertIn(ignored, self.join(second, first, "--replace", "a", "--erasure", "off"))
+        banner = self.join(second, first, "--replace", "a", "--erasure", "off")
+        self.assertIn(ignored, banner)
         self.await_cluster(*machines)
         self.await_code("2+1", *machines)
 
-        # A takeover cannot change the code, and it warns against erasing the other machines' disks.
+        # A takeover cannot change the code.
         third.stop()
         third.run("a", "--sole-master", "--erasure", "off", status=1)
         self.assertEqual(third.record()["erasure"], "2+1")
+
+        # A takeover warns against erasing the other machines' disks, which have the other fragments.
         first.stop()
         second.stop()
-        self.assertIn("Do not erase", third.run("a", "--sole-master", "--setup-only"))
+        output = third.run("a", "--sole-master", "--setup-only")
+        self.assertIn("Do not erase", output)
 
     @races  # Otherwise the harness would wait for equal copies of the roster after each start.
     def test_an_earlier_release_does_not_lose_the_code(self):
         first, second = self.new_hosts(2)
-        second.program = build_release("48906a19") + "/larder"
+        second.program = build_release(BEFORE_ERASURE_CODING) + "/larder"
         self.found_store(first, "--erasure", "2+1")
         self.join(second, first)  # It enters itself into the roster, and drops the unknown option.
         wait_for("the roster has both machines",
                  lambda: len(roster(first)["machines"]) == 2, every=0.1, ignoring=OSError)
         self.await_code("2+1", first)
 
+        # After its upgrade, the second machine learns the code.
         second.program = LARDER
         second.restart("a")
         wait_for("it knows the code",
