@@ -1,13 +1,13 @@
 """The images' mc runs MinIO's client, and keeps the command lines of release 1.4.0 working.
 
 That mc is the wrapper tools/package/mc.sh, which calls the real client as minio-client. The variable
-MC_HOST_NAME defines the alias NAME for one command.
+MC_HOST_NAME defines the alias NAME for one command. The tests run mc in the directory `self.home`, and
+`self.store` is larder, which each test starts itself.
 """
 import concurrent.futures
 import itertools
 import json
 import os
-import pathlib
 import re
 import shlex
 
@@ -19,7 +19,8 @@ from waiting import wait_for
 
 MC = os.path.join(ROOT, "tools/package/mc.sh")
 PASSWORD = 'hidden"\\$x&:@password'
-KEY = ["MINIO_ROOT_USER=app", "MINIO_ROOT_PASSWORD=" + PASSWORD]
+SHORT_PASSWORD = 'a"&\\:'
+ROOT_KEY = ["MINIO_ROOT_USER=app", "MINIO_ROOT_PASSWORD=" + PASSWORD]
 
 
 def policy(effect, action, resource):
@@ -37,11 +38,15 @@ class McTest(ServerTest):
         self.home.mkdir()
         (self.home / "minio-client").symlink_to(self.real)
 
-    def start(self, env=KEY):
-        """Starts larder, and gives mc the alias `store`. The second variable in `env` has the password."""
-        self.store.start("a", env=env)
+    def start(self, password=PASSWORD, extra_env=()):
+        """Starts larder at `self.url` with the root user `app`, and gives mc the alias `store` for it."""
+        self.store.start("a", env=["MINIO_ROOT_USER=app", "MINIO_ROOT_PASSWORD=" + password, *extra_env])
         self.url = self.store.settings["s3"]
-        self.mc(shlex.join(["alias", "set", "store", self.url + "/", "app", env[1].partition("=")[2]]))
+        self.mc(shlex.join(["alias", "set", "store", self.url + "/", "app", password]))
+
+    def assert_mc_fails(self, command, message="", **options):
+        refusal = self.mc(command, exit_status=1, **options)
+        self.assertIn(message, refusal.stderr)
 
     def mc(self, command, extra_env=(), program=MC, **options):
         """Runs a command line of the images' mc, whose environment has only what the container has."""
@@ -57,43 +62,89 @@ class McTest(ServerTest):
 
 
 class CommandTest(McTest):
-    def test_health_checks_and_buckets(self):
+    def assert_enabled(self, bucket, setting):
+        response = self.store.s3().request("GET", "/" + bucket, **{setting: ""})
+        self.assertIn(b">Enabled<", response.body)
+
+    def test_health_checks_succeed_while_the_store_runs(self):
         self.start()
-        self.assertIn("is ready", self.mc("ready other", extra_env=["MC_HOST_other=" + self.url]).output)
+
+        ready = self.mc("ready other", extra_env=["MC_HOST_other=" + self.url])
+        self.assertIn("is ready", ready.stdout)
         self.mc("ping store --count 1")
         self.mc("ping -x store")
 
-        # Buckets are made with the options of release 1.4.0.
+    def test_a_ping_fails_if_the_store_is_stopped(self):
+        self.start()
+        self.store.stop()
+
+        self.assert_mc_fails("ping store -c 1", "offline")
+
+    def test_buckets_are_made_with_the_options_of_release_1_4(self):
+        self.start()
+
         self.mc("mb --region eu-west-1 store/one store/two/")
-        # One bucket exists, so the command fails, but it still makes the other.
-        self.assertIn("already own", self.mc("mb store/one store/three", exit_status=1).output)
         self.mc("--quiet -p mb --with-versioning store/one")
         self.mc("mb --with-lock store/locked")
-        self.assertEqual(self.mc("-json mb -p -l store/locked").json()["status"], "success")
+        repeated = self.mc("-json mb -p -l store/locked")
         self.mc("version enable store/two")
-        for path, setting in ("/one", "versioning"), ("/two", "versioning"), ("/locked", "object-lock"):
-            self.assertIn(b">Enabled<", self.store.s3().request("GET", path, **{setting: ""}).body)
-        signed = "MC_HOST_other=" + self.url.replace("//", f"//app:{PASSWORD}@")
-        self.assertEqual(re.findall(r"(\w+)/\n", self.mc("ls other", extra_env=[signed]).output),
-                         self.buckets())
-        self.assertIn("HTTP/1.1 200", self.mc("ls store --debug").output)
 
-        # Wrong commands fail, and make no bucket.
-        for command in (f"alias set bad {self.url} app wrong-secret",
-                        "ls bad", "mb bad/four",  # The alias was not saved.
-                        "mb store/admin",  # That name is reserved.
-                        "mb store",
-                        "anonymous set download store/absent",
-                        "mb -p --with-lock store/three",  # The bucket exists without object lock.
-                        "mb nobody/four",  # This alias has no access key.
-                        "mb store//one", "mb store/one//",  # The bucket exists.
-                        "admin info --json nobody",
-                        "policy none store/one"):  # This form is obsolete.
-            self.mc(command, exit_status=1, extra_env=["MC_HOST_nobody=" + self.url])
-        self.assertEqual(self.buckets(), ["locked", "one", "three", "two"])
+        self.assertEqual(repeated.json()["status"], "success")
+        self.assert_enabled("one", "versioning")
+        self.assert_enabled("two", "versioning")
+        self.assert_enabled("locked", "object-lock")
+        self.assertEqual(self.buckets(), ["locked", "one", "two"])
 
-        self.store.stop()
-        self.assertIn("offline", self.mc("ping store -c 1", exit_status=1).output)
+    def test_a_bucket_that_exists_fails_the_command_but_the_next_bucket_is_made(self):
+        self.start()
+        self.mc("mb store/one")
+
+        self.assert_mc_fails("mb store/one store/three", "already own")
+
+        self.assertEqual(self.buckets(), ["one", "three"])
+
+    def test_an_alias_from_a_variable_lists_the_buckets(self):
+        self.start()
+        self.mc("mb store/one store/two")
+        alias = "MC_HOST_other=" + self.url.replace("//", f"//app:{PASSWORD}@")
+
+        listing = self.mc("ls other", extra_env=[alias])
+
+        self.assertEqual(re.findall(r"(\w+)/\n", listing.stdout), ["one", "two"])
+
+    def test_debug_shows_the_responses(self):
+        self.start()
+        self.assertIn("HTTP/1.1 200", self.mc("ls store --debug").stderr)
+
+    def test_an_alias_with_a_wrong_secret_key_is_not_saved(self):
+        self.start()
+
+        self.assert_mc_fails(f"alias set bad {self.url} app wrong-secret")
+
+        self.assert_mc_fails("ls bad")
+        self.assert_mc_fails("mb bad/four")
+        self.assertEqual(self.buckets(), [])
+
+    def test_wrong_commands_fail_and_make_no_bucket(self):
+        self.start()
+        self.mc("mb store/one store/three")
+        commands = {
+            "a reserved name": "mb store/admin",
+            "no bucket": "mb store",
+            "a missing bucket": "anonymous set download store/absent",
+            "object lock for a bucket that exists without it": "mb -p --with-lock store/three",
+            "a bucket without an access key": "mb nobody/four",
+            "an existing bucket after two slashes": "mb store//one",
+            "an existing bucket before two slashes": "mb store/one//",
+            "administration without an access key": "admin info --json nobody",
+            "an obsolete form": "policy none store/one",
+        }
+
+        for case, command in commands.items():
+            with self.subTest(case):
+                self.assert_mc_fails(command, extra_env=["MC_HOST_nobody=" + self.url])
+
+        self.assertEqual(self.buckets(), ["one", "three"])
 
     def test_a_start_script_does_not_reopen_a_bucket(self):
         """Each script opens its bucket only if it is new. The test closes it, and runs the script again."""
@@ -101,9 +152,11 @@ class CommandTest(McTest):
         scripts = {"one": "mc mb store/one && mc anonymous set download store/one",
                    "two": "mc ls store/two || { mc mb store/two; mc policy set download store/two; }"}
         (self.home / "mc").symlink_to(MC)
+
         for bucket, script in scripts.items():
             self.mc("-c " + shlex.quote(script), program="sh", exit_status=ANY)
             self.expect(fetch("GET", f"{self.url}/{bucket}"), 200)
+
             self.mc("policy set none store/" + bucket)
             self.mc("-c " + shlex.quote(script), program="sh", exit_status=ANY)
             self.expect(fetch("GET", f"{self.url}/{bucket}"), 403)
@@ -115,9 +168,9 @@ class CommandTest(McTest):
         self.mc("admin user add store user its-secret")
         self.mc("admin policy attach store locate -u user")
         self.mc(f"config host add user {self.url} user its-secret")
+
         self.mc("mb -p user/site")
-        self.assertIn("already own",
-                      self.mc("mb user/site", exit_status=1, extra_env=["AWS_REGION=us-east-1"]).output)
+        self.assert_mc_fails("mb user/site", "already own", extra_env=["AWS_REGION=us-east-1"])
 
     def test_commands_wait_for_a_store_that_is_starting(self):
         self.start()
@@ -128,7 +181,9 @@ class CommandTest(McTest):
         # This curl lets each command find the store stopped once, and then holds it until the store runs.
         (self.home / "curl").write_text("""#!/bin/sh
             [ -e started ] && exec /usr/bin/curl "$@"
-            /usr/bin/curl "$@"; touch probed.$$; until [ -e started ]; do sleep 0.1; done\n""")
+            /usr/bin/curl "$@"
+            touch probed.$$
+            until [ -e started ]; do sleep 0.1; done\n""")
         (self.home / "curl").chmod(0o755)
 
         with concurrent.futures.ThreadPoolExecutor() as pool:
@@ -136,10 +191,10 @@ class CommandTest(McTest):
             try:
                 wait_for("all commands have tried",
                          lambda: len(list(self.home.glob("probed.*"))) == len(commands))
-                self.store.start("a", env=KEY)
+                self.store.start("a", env=ROOT_KEY)
             finally:
                 (self.home / "started").touch()
-            list(results)
+            list(results)  # This raises the error of any command that has failed.
 
         self.assertEqual(self.buckets(), ["early"])
 
@@ -148,77 +203,111 @@ class CommandTest(McTest):
         self.mc("mb store/site store/copy store/victim")
         for key, body in ("good", b"x"), ("a/../../victim/full", b"x"), ("../victim/empty", b""):
             self.expect(self.store.s3().request("PUT", "/site/" + key, body), 200)
-        for command in ("mirror --skip-errors store/site out/site", "cp -r store/site/ out/site",
-                        "mirror --skip-errors store/site store/copy"):
-            self.assertIn("outside its target", self.mc(command, exit_status=1).output)
-        self.assertEqual([path.name for path in (self.home / "out").rglob("*") if path.is_file()], ["good"])
-        self.assertEqual((self.mc("ls -r store/victim").output, self.mc("cat store/copy/good").output),
-                         ("", "x"))
+
+        self.assert_mc_fails("mirror --skip-errors store/site out/site", "outside its target")
+        self.assert_mc_fails("cp -r store/site/ out/site", "outside its target")
+        self.assert_mc_fails("mirror --skip-errors store/site store/copy", "outside its target")
+
+        # Only the harmless object has been copied.
+        files = [path.name for path in (self.home / "out").rglob("*") if path.is_file()]
+        self.assertEqual(files, ["good"])
+        self.assertEqual(self.mc("ls -r store/victim").output, "")
+        self.assertEqual(self.mc("cat store/copy/good").stdout, "x")
 
     def test_anonymous_set_changes_the_policies_that_larder_writes(self):
-        self.start([*KEY, "LARDER_BUCKETS=download:download,upload:upload,public:public"])
+        # Each bucket is named after its kind of anonymous access.
+        self.start(extra_env=["LARDER_BUCKETS=download:download,upload:upload,public:public"])
 
         def grants(name):
             response = self.store.s3().request("GET", "/" + name, policy="")
             return {(action, resource) for statement in json.loads(response.body)["Statement"]
                     for action in statement["Action"] for resource in statement["Resource"]}
+
         for name in "download", "upload", "public":
+            # mc's policy for that kind of access grants the same as larder's.
             initial = grants(name)
             self.mc(f"anonymous set {name} store/{name}")
             self.assertEqual(grants(name), initial)
+
+            # mc recognizes every statement, so it removes the whole policy.
             self.mc(f"anonymous set private store/{name}")
             self.expect(self.store.s3().request("GET", "/" + name, policy=""), 404)
 
 
 class AliasTest(McTest):
-    def test_it_knows_no_public_server(self):
-        listed = [json.loads(line) for line in self.mc("--json alias list").output.splitlines()]
-        self.assertEqual([(alias["alias"], alias["URL"]) for alias in listed],
-                         [("local", "http://localhost:9000")])
-        # The wrapper itself refuses the commands that would contact MinIO's servers.
-        (self.home / "minio-client").unlink()
+    def test_the_only_initial_alias_is_local(self):
+        lines = self.mc("--json alias list").stdout.splitlines()
+
+        (alias,) = map(json.loads, lines)
+        self.assertEqual(alias["alias"], "local")
+        self.assertEqual(alias["URL"], "http://localhost:9000")
+
+    def test_the_wrapper_refuses_the_commands_that_would_contact_minios_servers(self):
+        (self.home / "minio-client").unlink()  # Without the real client, only the wrapper can respond.
+
         for command in "update", "--json license register local", "support diag local":
-            self.assertIn("turned off", self.mc(command, exit_status=1).output)
+            self.assert_mc_fails(command, "turned off")
 
     def test_the_aliases_are_private_and_need_no_home_directory(self):
         self.start()
-        folder = self.home / f"mc-{os.geteuid()}"
-        for path, mode in (folder, 0o700), (folder / "config.json", 0o600):
-            self.assertEqual(path.stat().st_mode & 0o777, mode)
-        # The wrapper falls back to that folder only if it cannot use the given directory.
-        self.assertIn("the aliases are in", self.mc("-C /proc/absent ls store").output)
-        self.mc("--config-dir other ls store", exit_status=1)
 
-    def test_the_aliases_of_release_1_4_and_a_short_password(self):
-        self.start(["MINIO_ROOT_USER=app", 'MINIO_ROOT_PASSWORD=a"&\\:'])
-        self.mc(f"alias set store {self.url} app wrong", exit_status=1)
+        folder = self.home / f"mc-{os.geteuid()}"  # `self.home` is mc's TMPDIR.
+        self.assertEqual(folder.stat().st_mode & 0o777, 0o700)
+        self.assertEqual((folder / "config.json").stat().st_mode & 0o777, 0o600)
+
+    def test_a_given_directory_of_aliases_is_ignored_only_if_it_is_unusable(self):
+        self.start()
+
+        listing = self.mc("-C /proc/absent ls store")
+        self.assertIn("the aliases are in", listing.stderr)
+
+        # This directory can be created, and lacks the alias.
+        self.assert_mc_fails("--config-dir other ls store")
+
+    def test_an_alias_with_a_short_password_is_still_verified(self):
+        self.start(password=SHORT_PASSWORD)
+
+        self.assert_mc_fails(f"alias set store {self.url} app wrong")
+
+        self.mc("mb store/one")  # The alias has kept the right password.
+
+    def test_an_alias_of_release_1_4_is_converted(self):
+        self.start(password=SHORT_PASSWORD)
         self.mc("mb store/one")
-        # Release 1.4.0 kept each alias in a file. The first run converts it, and the second uses the result.
+        # Release 1.4.0 kept each alias in a file.
         (self.home / "kept").mkdir()
-        (self.home / "kept/my-store.alias").write_text(f'{self.url}\napp:a"&\\:\n')
+        (self.home / "kept/my-store.alias").write_text(f"{self.url}\napp:{SHORT_PASSWORD}\n")
+
+        # The first run converts the file, and the second uses the result.
         for _ in range(2):
-            self.assertIn(" one/\n", self.mc("ls my-store", extra_env=["MC_CONFIG_DIR=kept"]).output)
+            listing = self.mc("ls my-store", extra_env=["MC_CONFIG_DIR=kept"])
+            self.assertIn(" one/\n", listing.stdout)
 
     def test_a_missing_alias_does_not_stand_for_the_stores_directory(self):
         """The real client treats an unknown alias as a local directory, which here is the store's data."""
         self.store.run("a", "--setup-only")
-        (self.home / "store").symlink_to(self.store / "a")
-        before = set((self.store / "a").rglob("*"))
-        for command in "mb store/photos", "rm -r --force store/", "cp /etc/passwd store/x", "ls store":
-            self.assertIn("no alias 'store'", self.mc(command, exit_status=1).output)
-        self.assertEqual(set((self.store / "a").rglob("*")), before)
+        data_directory = self.store / "a"
+        (self.home / "store").symlink_to(data_directory)
+        before = set(data_directory.rglob("*"))
 
-    def test_tls(self):
-        """A command succeeds only with the store's CA or with --insecure."""
-        self.store.start("a", "--tls", env=KEY)
-        command = shlex.join(["alias", "set", "store", self.store.settings["s3"], "app", PASSWORD])
-        self.mc(command, exit_status=1)
-        self.mc(command, extra_env=[f"CURL_CA_BUNDLE={self.store / 'a/security/ca.pem'}"])
-        self.mc("mb store/one", exit_status=1)
+        for command in "mb store/photos", "rm -r --force store/", "cp /etc/passwd store/x", "ls store":
+            self.assert_mc_fails(command, "no alias 'store'")
+
+        self.assertEqual(set(data_directory.rglob("*")), before)
+
+    def test_with_tls_a_command_needs_the_stores_ca_or_insecure(self):
+        self.store.start("a", "--tls", env=ROOT_KEY)
+        set_alias = shlex.join(["alias", "set", "store", self.store.settings["s3"], "app", PASSWORD])
+
+        self.assert_mc_fails(set_alias)
+        self.mc(set_alias, extra_env=[f"CURL_CA_BUNDLE={self.store / 'a/security/ca.pem'}"])
+
+        self.assert_mc_fails("mb store/one")
         self.mc("--insecure mb store/one")
-        self.assertIn("already own", self.mc("mb store/one --insecure", exit_status=1).output)
+        self.assert_mc_fails("mb store/one --insecure", "already own")
+
         self.mc("ready --insecure store")
-        self.mc("ping -c 1 store", exit_status=1)
+        self.assert_mc_fails("ping -c 1 store")
         self.mc("ping -c 1 --insecure store")
 
 
@@ -227,64 +316,101 @@ class AdminTest(McTest):
         minio = Minio(self)
         self.store.start("a", env=["MINIO_ROOT_USER=" + ROOT_USER, "MINIO_ROOT_PASSWORD=" + ROOT_PASSWORD])
         document = policy("Allow", "*", "one/*")
-        pathlib.Path(self.home, "policy.json").write_text(document)
-        keys = [("a&b@c", 'first"\\&secret'), ("a&b@c", "second-secret"), ("service", "service-secret"),
-                ("limited", "limited-secret")]
+        (self.home / "policy.json").write_text(document)
+        first_secret = 'first"\\&secret'
+        accounts = [("a&b@c", first_secret), ("a&b@c", "second-secret"), ("service", "service-secret"),
+                    ("limited", "limited-secret")]
 
         def outcome(mc, url, command):
-            """Returns the command's exit status, and the statuses that each of `keys` then gets."""
+            """Returns the command's exit status, and the statuses that each account then gets."""
             signed = url.replace("//", f"//{ROOT_USER}:{ROOT_PASSWORD}@")
             env = [f"HOME={self.home}", "MC_HOST_store=" + signed]
-            status = self.mc(command, env, program=mc, data=document, exit_status=ANY).exit_status
-            access = [(s3.request("PUT", f"/{bucket}/x", b"x").status,
-                       s3.request("GET", f"/{bucket}/x").status)
-                      for s3 in (Endpoint(url, key) for key in keys) for bucket in ("one", "two")]
-            return status, access
+            finished = self.mc(command, env, program=mc, data=document, exit_status=ANY)
 
-        script = ["mb store/one", "mb -p store/one store/two", "admin info store",
-                  "admin user add store a&b@c " + shlex.quote(keys[0][1]),
-                  "admin user add store other short", "admin policy create store own policy.json",
-                  "admin policy create store piped /dev/stdin", "admin policy create store bad absent.json",
-                  "admin policy attach store own --user a&b@c", "admin policy attach store bad --user a&b@c",
-                  "admin policy attach store own --user absent",
-                  "admin policy attach store piped writeonly --user=a&b@c",
-                  "admin user svcacct add --access-key service --secret-key service-secret store a&b@c",
-                  "admin user svcacct add store a&b@c --access-key limited --secret-key limited-secret "
-                  "--policy policy.json --name uploads",
-                  "admin user add store a&b@c second-secret"]
+            seen = {"exit status": finished.exit_status}
+            for account, key in itertools.product(accounts, ("/one/x", "/two/x")):
+                s3 = Endpoint(url, account)
+                seen[account, "PUT", key] = s3.request("PUT", key, b"x").status
+                seen[account, "GET", key] = s3.request("GET", key).status
+            return seen
+
+        # Some commands fail on purpose, and must then fail on both stores.
+        script = [
+            "mb store/one",
+            "mb -p store/one store/two",
+            "admin info store",
+            "admin user add store a&b@c " + shlex.quote(first_secret),
+            "admin user add store other short",
+            "admin policy create store own policy.json",
+            "admin policy create store piped /dev/stdin",
+            "admin policy create store bad absent.json",
+            "admin policy attach store own --user a&b@c",
+            "admin policy attach store bad --user a&b@c",
+            "admin policy attach store own --user absent",
+            "admin policy attach store piped writeonly --user=a&b@c",
+            "admin user svcacct add --access-key service --secret-key service-secret store a&b@c",
+            "admin user svcacct add store a&b@c --access-key limited --secret-key limited-secret "
+            "--policy policy.json --name uploads",
+            "admin user add store a&b@c second-secret",
+        ]
         for command in script * 2:
-            self.assertEqual(outcome(MC, self.store.settings["s3"], command),
-                             outcome(self.real, minio.url, command), command)
+            on_larder = outcome(MC, self.store.settings["s3"], command)
+            on_minio = outcome(self.real, minio.url, command)
+            self.assertEqual(on_larder, on_minio, command)
 
-    def test_commands_and_names_that_the_program_refuses(self):
+    def start_with_a_user_and_the_policy_own(self):
         self.start()
         self.mc("admin user add store user its-secret")
         self.mc("admin policy add store own /dev/stdin", data=policy("Allow", "*", "one/*"))
 
-        # The older `policy set` replaces a user's policies, and fails for an unknown policy or group.
+    def test_the_older_policy_set_replaces_a_users_policies(self):
+        self.start_with_a_user_and_the_policy_own()
+
+        # The repeated value checks that a command without any effect succeeds too.
         for names in "own,readonly", "readonly,writeonly", "readonly,writeonly", "", "own":
             self.mc(f"admin policy set store '{names}' user=user", extra_env=["MC_JSON=true"])
             self.assertEqual(self.policies_of("user"), names.split(","))
-        self.mc("admin policy set store readonly,absent user=user", exit_status=1)
-        self.mc("admin policy set store readonly group=user", exit_status=1)
 
-        # It does the same for a group, without touching a user of the same name.
-        self.mc("admin group add store user user")
-        for names in "own,readonly", "writeonly", "writeonly":
-            self.mc(f"admin policy set store {names} group=user")
-            self.assertEqual(self.mc("--json admin group info store user").json()["groupPolicy"], names)
+    def test_the_older_policy_set_fails_for_an_unknown_policy_or_group(self):
+        self.start_with_a_user_and_the_policy_own()
+        self.mc("admin policy set store own user=user")
+
+        self.assert_mc_fails("admin policy set store readonly,absent user=user")
+        self.assert_mc_fails("admin policy set store readonly group=user")
+
         self.assertEqual(self.policies_of("user"), ["own"])
 
-        # A service account needs a valid policy. It is added only once, and its name is adapted.
-        add = "admin user svcacct add store user --access-key job --secret-key -secret- --policy /dev/stdin"
-        for text in "no policy", "":
-            self.mc(add, exit_status=1, data=text)
-        self.mc(add.replace("/dev/stdin", "absent"), exit_status=1)
-        for status in 0, 1:
-            self.mc(add + " --name '2 a day'", exit_status=status,
-                    data=policy("Allow", "GetObjectAcl", "one/*"))
-            self.assertRegex(self.mc("--json admin user svcacct info store job").output,
-                             "GetObjectAcl.*key-2-a-day")
+    def test_the_older_policy_set_changes_a_group_but_not_the_user_of_the_same_name(self):
+        self.start_with_a_user_and_the_policy_own()
+        self.mc("admin policy set store own user=user")
+        self.mc("admin group add store user user")
+
+        for names in "own,readonly", "writeonly", "writeonly":
+            self.mc(f"admin policy set store {names} group=user")
+            group = self.mc("--json admin group info store user").json()
+            self.assertEqual(group["groupPolicy"], names)
+
+        self.assertEqual(self.policies_of("user"), ["own"])
+
+    def test_a_service_account_is_added_once_and_only_with_a_valid_policy(self):
+        self.start_with_a_user_and_the_policy_own()
+        self.mc("admin policy set store own user=user")
+        add = "admin user svcacct add store user --access-key job --secret-key -secret-"
+
+        self.assert_mc_fails(add + " --policy /dev/stdin", data="no policy")
+        self.assert_mc_fails(add + " --policy /dev/stdin", data="")
+        self.assert_mc_fails(add + " --policy absent")
+
+        # The real client refuses this name, so the wrapper adapts it.
+        valid_command = add + " --policy /dev/stdin --name '2 a day'"
+        valid_policy = policy("Allow", "GetObjectAcl", "one/*")
+        show = "--json admin user svcacct info store job"
+        self.mc(valid_command, data=valid_policy)
+        self.assertRegex(self.mc(show).stdout, "GetObjectAcl.*key-2-a-day")
+
+        # A second attempt fails, and leaves the account.
+        self.assert_mc_fails(valid_command, data=valid_policy)
+        self.assertRegex(self.mc(show).stdout, "GetObjectAcl.*key-2-a-day")
 
     def test_commands_have_only_the_rights_of_the_alias(self):
         self.start()
@@ -309,12 +435,13 @@ class AdminTest(McTest):
         for command in commands:
             self.mc("admin " + command.replace("ALIAS", "store"))
 
-    def test_secret_keys_with_spaces_or_a_dash(self):
+    def test_a_secret_key_may_have_spaces_or_begin_with_a_dash(self):
         self.start()
-        for number, secret in enumerate(("hidden  with %20 spaces", "-hidden-dash", "-hidden=dash")):
-            user = f"user{number}"
-            for command in ["admin", "user", "add", "store"], ["alias", "set", "own", self.url]:
-                self.mc(shlex.join([*command, user, "--", secret]))
+        secrets = {"user0": "hidden  with %20 spaces", "user1": "-hidden-dash", "user2": "-hidden=dash"}
+
+        for user, secret in secrets.items():
+            self.mc(shlex.join(["admin", "user", "add", "store", user, "--", secret]))
+            self.mc(shlex.join(["alias", "set", "own", self.url, user, "--", secret]))
             self.mc(f"admin policy attach store readwrite --user {user}")
             self.mc(f"mb own/{user}")
             self.expect(Endpoint(self.url, (user, secret)).request("GET", "/" + user), 200)
@@ -323,7 +450,10 @@ class AdminTest(McTest):
         self.start()
         self.mc("admin user add store user its-secret")
         self.mc("admin policy create store denial /dev/stdin", data=policy("Deny", "GetObject", "site/x"))
+        commands = [f"admin policy attach store {names} --user user"
+                    for names in ("denial", "readwrite", "writeonly readonly", "readwrite")]
+
         with concurrent.futures.ThreadPoolExecutor() as pool:
-            list(pool.map(self.mc, [f"admin policy attach store {names} --user user"
-                                    for names in ("denial", "readwrite", "writeonly readonly", "readwrite")]))
+            list(pool.map(self.mc, commands))
+
         self.assertEqual(self.policies_of("user"), ["denial", "readonly", "readwrite", "writeonly"])

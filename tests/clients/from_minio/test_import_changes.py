@@ -1,8 +1,8 @@
 """After seeded random changes to a real MinIO, one `larder import` catches up.
 
-`self.source` is MinIO, and `self.s3` is larder. put_at_source() sends a PUT to MinIO. run_import() checks the exit
-status, and its other keywords are counts that the import's summary must show. `pick` chooses a random item.
-Set SEED and ROUNDS to try other changes.
+`self.source` is MinIO, and `self.s3` is larder. run_import() checks the exit status, and its other keywords
+are counts that the import's summary must show. MinIO starts with three empty buckets, of which /vault has
+object lock. Set SEED and ROUNDS to try other changes.
 """
 
 import json
@@ -20,7 +20,8 @@ from receivers import Receiver, targets_file
 from s3 import S3, b64, text, texts
 from s3_stores import ROOT, credentials
 
-SEED, ROUNDS = int(os.environ.get("SEED", "1")), int(os.environ.get("ROUNDS", "8"))
+SEED = int(os.environ.get("SEED", "1"))
+ROUNDS = int(os.environ.get("ROUNDS", "8"))
 BUCKETS = "/plain", "/history", "/vault"
 NAMES = "a", "b c+", "dir/d", "dir/", "e"
 CATCH_UP = "--delete", "--replace-settings", "--leave-locked-versions"
@@ -36,121 +37,183 @@ SETTINGS = {
 }
 
 
+VERSIONING = b"<VersioningConfiguration><Status>%s</Status></VersioningConfiguration>"
+NOTIFICATIONS = b"<NotificationConfiguration>%s</NotificationConfiguration>"
+WEBHOOK_RULE = (b"<QueueConfiguration><Id>1</Id><Event>s3:%s:*</Event>"
+                b"<Queue>arn:minio:sqs::app:webhook</Queue></QueueConfiguration>")
+EXPIRY = (b"<LifecycleConfiguration><Rule><ID>1</ID><Status>Enabled</Status><Filter/>"
+          b"<Expiration><Days>%d</Days></Expiration></Rule></LifecycleConfiguration>")
+ENCRYPTION = (b"<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>"
+              b"<SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault>"
+              b"</Rule></ServerSideEncryptionConfiguration>")
+
+
 class Changes(ImportTest):
     def setUp(self):
         receiver = Receiver(self)
         self.minio = Minio(self, MINIO_NOTIFY_WEBHOOK_ENABLE_app="on",
                            MINIO_NOTIFY_WEBHOOK_ENDPOINT_app="http://127.0.0.1:%d" % receiver.port,
                            MINIO_KMS_SECRET_KEY="test:" + "A" * 43 + "=")
-        # `quotas` records the quotas that the test has set in MinIO with mc.
-        self.source, self.quotas = self.minio.s3, {}
-        self.master_url = self.start_s3_store(*credentials(self), "--webhooks", targets_file(app=Receiver(self)),
-                                              volume_options=["--encrypted-disks"], account=ROOT, volumes=1).url
+        self.source = self.minio.s3
+        self.quotas = {}  # These are the quotas that the test has set in MinIO with mc, by bucket.
+        larder = self.start_s3_store(*credentials(self), "--webhooks", targets_file(app=Receiver(self)),
+                                     volume_options=["--encrypted-disks"], account=ROOT, volumes=1)
+        self.master_url = larder.url
         for bucket in BUCKETS:
             self.put_at_source(bucket, b"", WITH_LOCK if bucket == "/vault" else None)
 
-    def attempt(self, path, body, headers=None, **query):
+    def try_put_at_source(self, path, body, headers=None, **query):
         """MinIO refuses some random changes, such as a shorter compliance lock."""
         headers = {"content-md5": b64(bytes.fromhex(md5(body))), **(headers or {})}
         self.assertLess(self.source.put(path, body, headers, **query).status, 500)
 
     def change_object(self, pick):
-        """Makes one random change to an object in MinIO. A choice that is repeated is more likely."""
+        """Makes one random change to an object in MinIO. pick() chooses an item of a list, so an item that
+        is repeated is more likely."""
         bucket = pick(BUCKETS + ("/vault",))
-        key, word = bucket + "/" + pick(NAMES), pick(["x", "y", "a longer text"])
+        name = pick(NAMES)
+        key = f"{bucket}/{name}"
+        word = pick(["x", "y", "a longer text"])
         body = b"" if key.endswith("/") else word.encode()
         headers = pick([{}, {"x-amz-meta-note": word}, {"x-amz-tagging": "k=first"}, LOCK])
-        headers = {} if headers is LOCK and bucket != "/vault" else headers
+        if headers is LOCK and bucket != "/vault":
+            headers = {}
 
-        def destroy_newest():
+        def put():
+            self.try_put_at_source(key, body, headers)
+
+        def put_multipart():
+            if body and bucket not in self.quotas and not self.has_setting(bucket, "encryption"):
+                self.give_parts(key, [body], headers)
+
+        def replace_metadata():
+            self.source.copy(key, key, {"x-amz-metadata-directive": "REPLACE", "x-amz-meta-a": word})
+
+        def set_tags():
+            self.try_put_at_source(key, tagging(word.encode()), tagging="")
+
+        def delete_tags():
+            self.source.delete(key, tagging="")
+
+        def delete():
+            self.source.delete(key)
+
+        def destroy_newest_version():
             version = self.source.head(key).headers.get("x-amz-version-id")
-            markers = texts(self.source.get(bucket, versions="", prefix=key[len(bucket) + 1:]),
-                            "DeleteMarker/VersionId")
+            markers = texts(self.source.get(bucket, versions="", prefix=name), "DeleteMarker/VersionId")
             if version or markers:
                 self.source.delete(key, BYPASS, versionId=version or markers[0])
 
-        def put_in_parts():
-            if body and bucket not in self.quotas and not self.read(self.source, bucket)["encryption"][0]:
-                self.give_parts(key, [body], headers)
-
-        changes = [
-            *[lambda: self.attempt(key, body, headers)] * 3,
-            put_in_parts,
-            lambda: self.source.copy(key, key, {"x-amz-metadata-directive": "REPLACE", "x-amz-meta-a": word}),
-            lambda: self.attempt(key, tagging(word.encode()), tagging=""),
-            lambda: self.source.delete(key, tagging=""),
-            lambda: self.source.delete(key),
-            destroy_newest,
-        ]
+        changes = [put, put, put, put_multipart, replace_metadata, set_tags, delete_tags, delete,
+                   destroy_newest_version]
         if bucket == "/vault":
-            mode = pick(["GOVERNANCE", "GOVERNANCE", "COMPLIANCE"])
-            changes += [
-                lambda: self.attempt(key, retention(mode, pick(range(2090, 2110))), BYPASS, retention=""),
-                lambda: self.attempt(key, b"<Retention></Retention>", BYPASS, retention=""),
-                lambda: self.attempt(key, hold(pick(["ON", "OFF"])), legal_hold=""),
-            ] * 2
-        pick(changes)()
+            changes += self.lock_changes(key, pick) * 2
+        change = pick(changes)
+        change()
+
+    def lock_changes(self, key, pick):
+        """Returns functions that each change the object's lock in MinIO."""
+        mode = pick(["GOVERNANCE", "GOVERNANCE", "COMPLIANCE"])
+
+        def set_retention():
+            year = pick(range(2090, 2110))
+            self.try_put_at_source(key, retention(mode, year), BYPASS, retention="")
+
+        def remove_retention():
+            self.try_put_at_source(key, b"<Retention></Retention>", BYPASS, retention="")
+
+        def set_legal_hold():
+            self.try_put_at_source(key, hold(pick(["ON", "OFF"])), legal_hold="")
+
+        return [set_retention, remove_retention, set_legal_hold]
 
     def change_setting(self, pick):
         """Sets or removes one random setting of a bucket in MinIO."""
-        bucket, number = pick(BUCKETS), pick(range(2, 90))
+        bucket = pick(BUCKETS)
+        number = pick(range(2, 90))
         name = pick([*SETTINGS, "policy", "quota"])
-        removes = pick([True, False]) and any(self.read(self.source, bucket)[name])
+        if pick([True, False]) and self.has_setting(bucket, name):
+            self.remove_setting(bucket, name)
+        else:
+            self.set_setting(bucket, name, number, pick)
+
+    def set_setting(self, bucket, name, number, pick):
+        """`number` becomes the setting's size, days or tag. Versioning and object lock have fixed buckets."""
         if name == "quota":
-            self.quotas[bucket] = None if removes else str(number * 10**6)
-            command = ["clear"] if removes else ["set", "--size", f"{number}MB"]
-            self.minio.mc("quota", *command, "store" + bucket)
+            self.quotas[bucket] = str(number * 10**6)
+            self.minio.mc("quota", "set", "--size", f"{number}MB", "store" + bucket)
         elif name == "versioning":
-            status = f"<Status>{'Suspended' if removes else 'Enabled'}</Status>"
-            self.put_at_source("/history", f"<VersioningConfiguration>{status}</VersioningConfiguration>".encode(),
-                               versioning="")
+            self.put_at_source("/history", VERSIONING % b"Enabled", versioning="")
         elif name == "object_lock":
-            rule = re.sub(b"<Rule>.*</Rule>", b"", DEFAULT_RETENTION) if removes else DEFAULT_RETENTION
-            self.put_at_source("/vault", rule.replace(b"9", b"%d" % number), object_lock="")
+            # DEFAULT_RETENTION has 9 days.
+            self.put_at_source("/vault", DEFAULT_RETENTION.replace(b"9", b"%d" % number), object_lock="")
         elif name == "notification":
-            event = pick(["ObjectCreated", "ObjectRemoved"])
-            rule = "" if removes else (f"<QueueConfiguration><Id>1</Id><Event>s3:{event}:*</Event>"
-                                       "<Queue>arn:minio:sqs::app:webhook</Queue></QueueConfiguration>")
-            self.put_at_source(bucket, f"<NotificationConfiguration>{rule}</NotificationConfiguration>".encode(),
-                               notification="")
-        elif removes:
-            self.expect(self.source.delete(bucket, **{name: ""}), 200, 204)
+            rule = WEBHOOK_RULE % pick([b"ObjectCreated", b"ObjectRemoved"])
+            self.put_at_source(bucket, NOTIFICATIONS % rule, notification="")
         else:
             public = statement("Allow", "GetObject", f"{bucket[1:]}/{pick('abde')}*", Principal="*")
-            self.put_at_source(bucket, {
+            documents = {
                 "tagging": tagging(b"%d" % number),
                 "policy": json.dumps(policy(public)).encode(),
-                "lifecycle": b"<LifecycleConfiguration><Rule><ID>1</ID><Status>Enabled</Status><Filter/>"
-                             b"<Expiration><Days>%d</Days></Expiration></Rule>"
-                             b"</LifecycleConfiguration>" % number,
-                "encryption": b"<ServerSideEncryptionConfiguration><Rule><ApplyServerSideEncryptionByDefault>"
-                              b"<SSEAlgorithm>AES256</SSEAlgorithm></ApplyServerSideEncryptionByDefault>"
-                              b"</Rule></ServerSideEncryptionConfiguration>",
-            }[name], **{name: ""})
+                "lifecycle": EXPIRY % number,
+                "encryption": ENCRYPTION,
+            }
+            self.put_at_source(bucket, documents[name], **{name: ""})
 
-    def read(self, s3, bucket):
-        """Returns a bucket's settings."""
+    def remove_setting(self, bucket, name):
+        if name == "quota":
+            self.quotas[bucket] = None
+            self.minio.mc("quota", "clear", "store" + bucket)
+        elif name == "versioning":
+            self.put_at_source("/history", VERSIONING % b"Suspended", versioning="")
+        elif name == "object_lock":
+            self.put_at_source("/vault", re.sub(b"<Rule>.*</Rule>", b"", DEFAULT_RETENTION), object_lock="")
+        elif name == "notification":
+            self.put_at_source(bucket, NOTIFICATIONS % b"", notification="")
+        else:
+            self.expect(self.source.delete(bucket, **{name: ""}), 200, 204)
+
+    def has_setting(self, bucket, name):
+        return any(self.settings_of(self.source, bucket)[name])
+
+    def settings_of(self, s3, bucket):
+        """Returns a list of values for each of the bucket's settings."""
         found = {}
         for name, paths in SETTINGS.items():
             response = self.expect(s3.get(bucket, **{name: ""}), 200, 404)
             found[name] = [texts(response, path) for path in paths]
         found["policy"] = re.findall(rb"arn:aws:s3:::[^\"]*", s3.get(bucket, policy="").body)
-        found["quota"] = [self.quotas.get(bucket) if s3 is self.source
-                          else text(s3.get(bucket, quota=""), "Bytes")]
+        if s3 is self.source:
+            found["quota"] = [self.quotas.get(bucket)]
+        else:
+            found["quota"] = [text(s3.get(bucket, quota=""), "Bytes")]
         return found
 
     def state(self, s3):
-        keys = [f"{bucket}/{name}" for bucket in BUCKETS for name in NAMES]
-        return {**{bucket: self.read(s3, bucket) for bucket in BUCKETS},
-                **{key: self.view(s3, key) for key in keys if s3.head(key).status == 200}}
+        """Returns each bucket's settings, and each object's MD5, headers and tags."""
+        state = {}
+        for bucket in BUCKETS:
+            state[bucket] = self.settings_of(s3, bucket)
+            for name in NAMES:
+                key = f"{bucket}/{name}"
+                if s3.head(key).status == 200:
+                    state[key] = self.view(s3, key)
+        return state
 
     def test_one_run_catches_up_and_another_changes_nothing(self):
-        self.maxDiff, pick = None, random.Random(SEED).choice
-        for number in range(ROUNDS):
-            for change in [self.change_object] * 30 + [self.change_setting] * 10:
-                change(pick)
+        self.maxDiff = None
+        pick = random.Random(SEED).choice
+
+        for round_number in range(ROUNDS):
+            for _ in range(30):
+                self.change_object(pick)
+            for _ in range(10):
+                self.change_setting(pick)
+
             output = self.run_import(*CATCH_UP, kept=0, only_in_larder=0)
-            self.assertEqual(self.state(self.s3), self.state(self.source), f"round {number}\n{output}")
+            self.assertEqual(self.state(self.s3), self.state(self.source), f"round {round_number}\n{output}")
+
+            # A dry run finds nothing to do, and a real run adds no version.
             self.assertNotIn("would", self.run_import(*CATCH_UP, "--dry-run"))
             before = [self.versions(bucket) for bucket in BUCKETS]
             self.run_import(*CATCH_UP, copied=0, updated=0, deleted=0)
@@ -165,28 +228,43 @@ class Changes(ImportTest):
         self.ok(self.s3.put("/plain"))
         self.expect(self.s3.put("/plain", document, policy=""), 200, 204)
         self.expect(self.s3.get("/plain"), 403)
-        self.run_import("--replace-settings", "plain", copied=1)
-        self.assert_arrived("/plain/key")
-        self.expect(S3(self.s3.port).get("/plain/key"), 403)
 
-    def test_versions_on_several_pages(self):
-        """A page has 1000 versions, and the locked one comes last. 26 of the 1032 versions are current."""
+        self.run_import("--replace-settings", "plain", copied=1)
+
+        self.assert_arrived("/plain/key")
+        anonymous = S3(self.s3.port)
+        self.expect(anonymous.get("/plain/key"), 403)
+
+    def test_older_versions_are_counted_on_every_page_of_the_listing(self):
+        """A page has 1000 versions, and the locked version comes last."""
+        key_count = 25
+        version_count = 1030
+        keys = [f"/vault/k +%{number % key_count}" for number in range(version_count)]
         self.put_at_source("/vault/z z", b"locked", LOCK)
         with ThreadPoolExecutor(4) as pool:
-            list(pool.map(lambda n: self.put_at_source(f"/vault/k +%{n % 25}", b"x"), range(1030)))
+            list(pool.map(lambda key: self.put_at_source(key, b"x"), keys))
         self.put_at_source("/vault/z z", b"current")
-        self.assertRegex(self.run_import("vault", status=1, copied=26),
-                         r"vault: 1006 older versions .*, 1 of them still locked\n")
 
-    def test_buckets_that_the_access_key_cannot_see(self):
+        # "z z" adds one current and one older version.
+        output = self.run_import("vault", status=1, copied=key_count + 1)
+
+        older = version_count - key_count + 1
+        self.assertRegex(output, rf"vault: {older} older versions .*, 1 of them still locked\n")
+
+    def test_buckets_on_the_drives_that_the_access_key_cannot_see_are_named(self):
         document = policy(statement("Allow", "*", "plain"), statement("Allow", "*", "plain/*"))
         self.minio.mc("admin", "user", "add", "store", "app", "secret-of-app")
         self.minio.mc("admin", "policy", "create", "store", "app", access.file_with(json.dumps(document)))
         self.minio.mc("admin", "policy", "attach", "store", "app", "--user", "app")
         self.put_at_source("/plain", tagging(b"x"), tagging="")
         self.source = S3(self.source.port, ("app", "secret-of-app"))
+
+        # With these options, the import also reads MinIO's drives.
         output = self.run_import(*self.minio.import_options, status=1)
-        self.assertEqual(sorted(re.findall(r"import /(\w+)/: it is on MinIO's drives", output)),
-                         ["history", "vault"])
+
+        unseen = re.findall(r"import /(\w+)/: it is on MinIO's drives", output)
+        self.assertCountEqual(unseen, ["history", "vault"])
         self.assertIn("Buckets:\n  /plain/ with bucket tags\n", output)
+
+        # An import of only the visible bucket succeeds.
         self.run_import(*self.minio.import_options, "plain")

@@ -14,7 +14,8 @@ from harness import BIN
 from old_objects import BUCKET, OBJECTS
 from real_minio import ROOT_PASSWORD, ROOT_USER, Minio
 
-JANUARY_2023, JANUARY_2018 = 1672531200, 1514764800
+JANUARY_2018 = 1514764800
+JANUARY_2023 = 1672531200
 
 
 class Moved(ClientTest):
@@ -31,23 +32,27 @@ class Moved(ClientTest):
             return self.run_client(BIN + "/larder", "-m", self.cluster.url, "import", self.minio.url,
                                    *arguments)
 
-    def sync(self, tool, store, is_upload, *options):
-        """Runs a program between a store and `files`, a new copy of `start`. Returns the keys it names."""
+    def keys_synced(self, tool, store, direction, options=()):
+        """Runs a program between a store and `files`, a new copy of the folder `start`. `direction` is
+        "upload" or "download". Returns the keys that the program names."""
         shutil.rmtree(self.home / "files", ignore_errors=True)
         shutil.copytree(self.home / "start", self.home / "files")
 
         url, user, secret = self.stores[store]
-        commands = {
-            "aws": (["aws", "--endpoint-url", url, "s3", "sync"], "s3://"),
-            "rclone": (["rclone", "--config=", "sync", "-v"],
-                       f":s3,provider=Minio,env_auth,endpoint='{url}':"),
-            "mc": ([self.mc_path, "--no-color", "mirror", "--overwrite", "--json"], "there/"),
-        }
-        command, remote = commands[tool]
-        ends = ["files", remote + BUCKET]
+        if tool == "aws":
+            command = ["aws", "--endpoint-url", url, "s3", "sync"]
+            bucket = "s3://" + BUCKET
+        elif tool == "rclone":
+            command = ["rclone", "--config=", "sync", "-v"]
+            bucket = f":s3,provider=Minio,env_auth,endpoint='{url}':{BUCKET}"
+        else:
+            command = [self.mc_path, "--no-color", "mirror", "--overwrite", "--json"]
+            bucket = "there/" + BUCKET
+        source_and_target = {"upload": ["files", bucket], "download": [bucket, "files"]}[direction]
+
         with mock.patch.dict(os.environ, AWS_ACCESS_KEY_ID=user, AWS_SECRET_ACCESS_KEY=secret,
                              MC_HOST_there=url.replace("://", f"://{user}:{secret}@")):
-            sync = self.run_client(*command, *options, *(ends if is_upload else reversed(ends)))
+            sync = self.run_client(*command, *options, *source_and_target)
 
         # rclone names the keys on its standard error, and the others on their standard output.
         report = sync.stderr if tool == "rclone" else sync.stdout
@@ -58,13 +63,14 @@ class Moved(ClientTest):
         start = self.home / "start"
         shutil.rmtree(start, ignore_errors=True)
         start.mkdir()
-        self.assertEqual(self.sync(tool, "minio", False), set(OBJECTS), tool)
+        downloaded = self.keys_synced(tool, "minio", "download")
+        self.assertEqual(downloaded, set(OBJECTS), tool)
         (self.home / "files").replace(start)
 
         # The files keep their sizes. One is newer than its object, and one is older.
         for name, time in ("dumps/a", JANUARY_2023), ("dumps/b", JANUARY_2018):
             path = start / name
-            path.write_bytes(bytes(100))
+            path.write_bytes(bytes(path.stat().st_size))
             os.utime(path, (time, time))
         (start / "large").unlink()
 
@@ -77,16 +83,19 @@ class Moved(ClientTest):
         # The dry run of mc names no files, so mc really copies, and must come last.
         for tool, options in ("aws", ["--dryrun"]), ("rclone", ["--dry-run"]), ("mc", []):
             self.download_and_change(tool)
-            for is_upload in False, True:
-                with self.subTest(tool=tool, is_upload=is_upload):
-                    before = self.sync(tool, "minio", is_upload, *options)
-                    self.assertEqual(self.sync(tool, "larder", is_upload, *options), before)
-                    self.assertTrue(before)
+            for direction in "download", "upload":
+                with self.subTest(tool=tool, direction=direction):
+                    with_minio = self.keys_synced(tool, "minio", direction, options)
+                    with_larder = self.keys_synced(tool, "larder", direction, options)
+
+                    self.assertEqual(with_larder, with_minio)
+                    self.assertTrue(with_minio)
 
     def test_a_rule_that_only_minio_knows_is_named(self):
         self.minio.mc("mb", "--with-versioning", "store/rules")
-        for options in ["--expire-days", "30"], ["--expire-days", "9", "--expire-all-object-versions"]:
-            self.minio.mc("ilm", "rule", "add", "--prefix", options[1], *options, "store/rules")
+        self.minio.mc("ilm", "rule", "add", "--prefix", "30", "--expire-days", "30", "store/rules")
+        self.minio.mc("ilm", "rule", "add", "--prefix", "9", "--expire-days", "9",
+                      "--expire-all-object-versions", "store/rules")
         # Only MinIO has the second kind of rule, so the import copies only the first.
         plain, special = self.source.get_bucket_lifecycle_configuration(Bucket="rules")["Rules"]
 
@@ -96,5 +105,6 @@ class Moved(ClientTest):
             self.assertIn(f"rules: the lifecycle rule '{special['ID']}'", output)
             self.assertIn("DVC and Quilt", output)
             self.assertNotIn("setting differs", output)
-        self.assertEqual(self.cluster.boto3().get_bucket_lifecycle_configuration(Bucket="rules")["Rules"],
-                         [plain])
+
+        imported = self.cluster.boto3().get_bucket_lifecycle_configuration(Bucket="rules")
+        self.assertEqual(imported["Rules"], [plain])
