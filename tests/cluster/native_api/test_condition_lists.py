@@ -10,36 +10,60 @@ S3_PORT = free_port()
 class ConditionListsTest(ClusterTest):
     OPTIONS = {"volumes": 1, "master_options": ["--s3", str(S3_PORT), "--overwrite"]}
 
-    def put_and_locate(self, key, value):
-        """Stores an object. Returns its port and target for three ways to read it: from the volume
-        server, through the master's native API (?relay), and through the S3 endpoint."""
-        S3(S3_PORT).request("PUT", "/bucket")
-        self.expect(S3(S3_PORT).request("PUT", key, value), 200)
-        url = urllib.parse.urlsplit(self.cluster.request("GET", key, follow=False).headers["location"])
-        return (url.port, url.path), (self.cluster.port, key + "?relay"), (S3_PORT, key)
+    def put_and_locate(self, key, content):
+        """Stores an object. Returns the port and the request target for each of three ways to read it."""
+        s3 = S3(S3_PORT)
+        s3.put("/bucket")  # An earlier test may have created the bucket.
+        self.expect(s3.put(key, content), 200)
 
-    def send_raw(self, port, target, lines, method="GET", body=""):
-        request = "%s %s HTTP/1.1\r\nHost: 127.0.0.1\r\n%s\r\n\r\n%s" % (
-            method, target, "\r\n".join(lines), body)
+        redirect = self.cluster.request("GET", key, follow=False)
+        replica = urllib.parse.urlsplit(redirect.headers["location"])
+        return {
+            "from the volume server": (replica.port, replica.path),
+            "through the master": (self.cluster.port, key + "?relay"),
+            "through the S3 endpoint": (S3_PORT, key),
+        }
+
+    def send_raw(self, port, target, headers, method="GET", body=""):
+        head = "\r\n".join([f"{method} {target} HTTP/1.1", "Host: 127.0.0.1", *headers])
         with Raw(port) as connection:
-            return connection.send(request.encode()).answer()
+            connection.send(f"{head}\r\n\r\n{body}".encode())
+            return connection.answer()
 
-    def test_repeated_lines(self):
-        # A read finds the matching ETag in the first line or the last. If-Match then yields the range.
-        for port, target in self.put_and_locate("/bucket/a", b"value"):
-            for name, status in (("If-None-Match", 304), ("If-Match", 206)):
-                for tags in (('"a"', '"b"', etag(b"value")), (etag(b"value"), '"a"', '"b"')):
-                    lines = ["%s: %s" % (name, tags[0]), "Range: bytes=1-2",
-                             "%s: %s" % (name.lower(), tags[1]), "%s: %s" % (name, tags[2])]
-                    self.expect(self.send_raw(port, target, lines), status)
+    def check_read_with_three_etags(self, header, *, status):
+        """Sends a ranged GET that has the header three times, once with the object's ETag."""
+        matching = etag(b"value")
+        orders = {
+            "the match is last": ('"a"', '"b"', matching),
+            "the match is first": (matching, '"a"', '"b"'),
+        }
+        for way, (port, target) in self.put_and_locate("/bucket/a", b"value").items():
+            for order, (first, second, third) in orders.items():
+                with self.subTest(way, order=order):
+                    # The lines form one list, although they are apart and differ in case.
+                    headers = [f"{header}: {first}", "Range: bytes=1-2", f"{header.lower()}: {second}",
+                               f"{header}: {third}"]
+                    self.expect(self.send_raw(port, target, headers), status)
 
-        # So does a write.
+    def test_a_read_considers_every_line_of_if_none_match(self):
+        self.check_read_with_three_etags("If-None-Match", status=304)
+
+    def test_a_read_considers_every_line_of_if_match(self):
+        self.check_read_with_three_etags("If-Match", status=206)
+
+    def test_a_write_considers_every_line_of_if_none_match(self):
+        self.put_and_locate("/bucket/written", b"value")
+
         for port in (self.cluster.port, S3_PORT):
-            for tag in (etag(b"value"), "*"):
-                lines = ['If-None-Match: "a"', "Content-Length: 1", "If-None-Match: " + tag]
-                self.expect(self.send_raw(port, "/bucket/a", lines, "PUT", "x"), 412)
+            for matching in (etag(b"value"), "*"):
+                headers = ['If-None-Match: "a"', "Content-Length: 1", "If-None-Match: " + matching]
+                self.expect(self.send_raw(port, "/bucket/written", headers, method="PUT", body="x"), 412)
 
-    def test_ranges_of_an_empty_object(self):
-        for port, target in self.put_and_locate("/bucket/empty", b""):
-            self.assertEqual(self.expect(self.send_raw(port, target, ["Range: bytes=-10"]), 200).body, b"")
-            self.expect(self.send_raw(port, target, ["Range: bytes=0-"]), 416)
+    def test_an_empty_object_satisfies_a_suffix_range_but_no_offset(self):
+        for way, (port, target) in self.put_and_locate("/bucket/empty", b"").items():
+            with self.subTest(way):
+                suffix = self.send_raw(port, target, ["Range: bytes=-10"])
+                self.expect(suffix, 200)
+                self.assertEqual(suffix.body, b"")
+
+                self.expect(self.send_raw(port, target, ["Range: bytes=0-"]), 416)

@@ -12,7 +12,8 @@ from harness import ClusterTest, Raw, fetch, file_path
 from waiting import wait_for_log
 
 MIB = 1024 * 1024
-PAUSE = 7  # A master would not wait this long for a volume server that accepts no data.
+PAUSE_SECONDS = 7  # A master would not wait this long for a volume server that accepts no data.
+LAST_CHUNK = b"0\r\n\r\n"
 
 
 def put_head(path, *lines):
@@ -29,51 +30,65 @@ class PausesTest(ClusterTest):
     OPTIONS = {"volumes": 2, "master_options": ["--upload-pause", "1m", "--download-pause", "1m"],
                "volume_options": ["--upload-pause", "1s", "--download-pause", "1s"]}
 
-    def test_uploads_through_the_master(self):
-        value = hashlib.sha512(b"x").digest() * (2 * MIB // 64)
-        digest = "Content-MD5: " + hashlib.md5(value).hexdigest()
-        half = len(value) // 2 + 1
-        uploads = {"/pause/chunks": ("Transfer-Encoding: chunked",),
-                   "/pause/length": ("Content-Length: %d" % len(value),),
-                   "/pause/digest": ("Content-Length: %d" % len(value), digest)}
+    def begin_upload(self, key, *, headers, first_bytes):
+        connection = self.enterContext(Raw(self.cluster.port, timeout=60))
+        connection.send(put_head(key, *headers))
+        connection.send(first_bytes)
+        return connection
 
-        # Each upload sends half of its body and then pauses.
-        connections = {key: Raw(self.cluster.port, 60) for key in uploads}
-        for key, lines in uploads.items():
-            chunked = key.endswith("chunks")
-            connections[key].send(put_head(key, *lines))
-            connections[key].send(chunk(value[:half]) if chunked else value[:half])
-        time.sleep(PAUSE)
+    def test_uploads_through_the_master_survive_a_pause(self):
+        block = hashlib.sha512(b"x").digest()
+        content = block * (2 * MIB // len(block))
+        middle = len(content) // 2 + 1
+        start = content[:middle]
+        rest = content[middle:]
+        length = f"Content-Length: {len(content)}"
+        digest = "Content-MD5: " + hashlib.md5(content).hexdigest()
 
-        # All of them finish, and are stored on two volumes.
-        for key, connection in connections.items():
-            chunked = key.endswith("chunks")
-            connection.send(chunk(value[half:]) + b"0\r\n\r\n" if chunked else value[half:])
-            self.expect(connection.answer(), 201)
-            connection.close()
-            self.assertEqual(self.cluster.request("GET", key, query="relay").body, value)
-            self.assertEqual(len(self.cluster.places_with(key)), 2)
+        # Three kinds of upload send half of their bodies, and then pause.
+        in_chunks = self.begin_upload("/pause/chunks", headers=["Transfer-Encoding: chunked"],
+                                      first_bytes=chunk(start))
+        with_length = self.begin_upload("/pause/length", headers=[length], first_bytes=start)
+        with_digest = self.begin_upload("/pause/digest", headers=[length, digest], first_bytes=start)
+        time.sleep(PAUSE_SECONDS)
 
-    def test_an_upload_that_stands_still_for_too_long(self):
+        in_chunks.send(chunk(rest) + LAST_CHUNK)
+        self.expect(in_chunks.answer(), 201)
+        with_length.send(rest)
+        self.expect(with_length.answer(), 201)
+        with_digest.send(rest)
+        self.expect(with_digest.answer(), 201)
+
+        for key in ("/pause/chunks", "/pause/length", "/pause/digest"):
+            self.assertEqual(self.cluster.request("GET", key, query="relay").body, content)
+            replicas = self.cluster.places_with(key)
+            self.assertEqual(len(replicas), 2)
+
+    def test_a_volume_server_ends_an_upload_that_pauses_for_too_long(self):
         volume = self.cluster.volumes[0]
+        path = "/sv00/aa/bb/eHg="
+
         with Raw(volume.port) as connection:
-            connection.send(put_head("/sv00/aa/bb/eHg=", "Content-Length: 10") + b"12345")
+            connection.send(put_head(path, "Content-Length: 10") + b"12345")
             self.expect(connection.answer(), 408)
             self.assertTrue(connection.closed())
-        self.expect(fetch("GET", volume.url + "/sv00/aa/bb/eHg="), 404)
 
-    def test_a_reader_that_stands_still_for_too_long(self):
+        self.expect(fetch("GET", volume.url + path), 404)
+
+    def test_a_volume_server_ends_a_download_that_pauses_for_too_long(self):
         volume = self.cluster.volumes[0]
-        value = b"v" * (32 * MIB)
+        content = b"v" * (32 * MIB)
         path = file_path("/pause/large")
         file = Path(volume.dir + path)
         file.parent.mkdir(parents=True, exist_ok=True)
-        file.write_bytes(value)  # A PUT would time out if this process paused for a second.
+        file.write_bytes(content)  # A PUT would time out if this process paused for a second.
 
         with Raw(volume.port, rcvbuf=4096) as connection:
             connection.send(b"GET %s HTTP/1.1\r\nHost: x\r\n\r\n" % path.encode())
             wait_for_log(volume, "the client stopped reading the response")
-            self.assertLess(len(connection.answer().body), len(value))
+            received = connection.answer().body
+
+        self.assertLess(len(received), len(content))
 
 
 if __name__ == "__main__":

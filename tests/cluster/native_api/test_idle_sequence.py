@@ -13,8 +13,8 @@ from waiting import wait_for
 class IdleTest(ClusterTest):
     def test_new_disk_stamps_do_not_advance_the_sequence(self):
         cluster = self.new_cluster(volumes=1, subvolumes=2)
-        replicas.fill(cluster, 20)
-        replicas.wait_recorded(cluster, [cluster.master])
+        replicas.fill(cluster, count=20)
+        replicas.wait_recorded(cluster, [cluster.master])  # The index now has every disk's stamp.
         sequence = cluster.admin("/admin/status")["sequence"]
 
         # A restart gives the volume's disks new stamps, which the master records.
