@@ -2,46 +2,85 @@
 
 Versions of libcurl differ in how they pause. To try another one, set LD_LIBRARY_PATH.
 """
-import contextlib
-import hashlib
 import random
 import re
 import unittest
 from pathlib import Path
 
 from certificates import Authority
-from harness import SANITIZED, ClusterTest, Raw, file_path
+from harness import SANITIZED, ClusterTest, Raw, file_path, md5
 from s3 import S3Test
 from waiting import wait_for
 
-MIB = 1024 * 1024
-RANGE_START = 77  # The downloads from the volume server begin here, as their Range header says.
+KIB = 1024
+MIB = 1024 * KIB
 
 
 def is_running(server):
     """Returns whether a thread has a CPU or is waiting for one. That is always true of one that spins."""
-    return any((task / "stat").read_text().rpartition(")")[2].split()[0] == "R"
-               for task in Path("/proc/%d/task" % server.pid).iterdir())
+    for task in Path(f"/proc/{server.pid}/task").iterdir():
+        after_name = (task / "stat").read_text().rpartition(")")[2]
+        state = after_name.split()[0]
+        if state == "R":
+            return True
+    return False
+
+
+def unsent_bytes(port):
+    """Returns how many bytes the sockets with this local port have yet to send."""
+    total = 0
+    _heading, *sockets = Path("/proc/net/tcp").read_text().splitlines()
+    for line in sockets:
+        _number, local_address, _remote_address, _state, queues, *_ = line.split()
+        if local_address.endswith(f":{port:04X}"):
+            unsent, _unread = queues.split(":")
+            total += int(unsent, 16)
+    return total
 
 
 def held_memory(server):
     """Returns the server's private resident memory, plus the bytes that its sockets have yet to send."""
-    resident = re.search(r"RssAnon:\s*(\d+)", Path("/proc/%d/status" % server.pid).read_text())
-    sockets = [line.split() for line in Path("/proc/net/tcp").read_text().splitlines()[1:]]
-    # In /proc/net/tcp, field 1 is the local address, and field 4 is "UNSENT:UNREAD", all in hexadecimal.
-    return 1024 * int(resident[1]) + sum(int(fields[4].partition(":")[0], 16) for fields in sockets
-                                         if fields[1].endswith(":%04X" % server.port))
+    status = Path(f"/proc/{server.pid}/status").read_text()
+    resident_kib = int(re.search(r"RssAnon:\s*(\d+)", status)[1])
+    return resident_kib * KIB + unsent_bytes(server.port)
+
+
+def receive_until_buffered(connection, size):
+    """Reads from the socket until `connection.buffer` has at least `size` bytes."""
+    received = bytearray(connection.buffer)
+    while len(received) < size:
+        piece = connection.sock.recv(MIB)
+        assert piece, "the server has closed the connection"
+        received += piece
+    connection.buffer = bytes(received)
+
+
+def wait_until_asleep(*servers):
+    """Waits until five samples in a row find no server running."""
+    idle_samples = 0
+
+    def are_asleep():
+        nonlocal idle_samples
+        if any(is_running(server) for server in servers):
+            idle_samples = 0
+        else:
+            idle_samples += 1
+        return idle_samples >= 5
+
+    wait_for("the servers sleep", are_asleep)
 
 
 class StalledVolumeDownloadTest(ClusterTest):
     def test_buffers_are_released_and_the_downloads_continue(self):
         """This uses TLS, which must repeat the record that was interrupted by the stall."""
-        volume = self.new_cluster(volumes=1, volume_options=Authority().options(), start=False).volumes[0]
+        cluster = self.new_cluster(volumes=1, volume_options=Authority().options(), start=False)
+        volume = cluster.volumes[0]
         volume.start()
+
         data = random.Random(1).randbytes(17 * MIB)
-        sizes = [len(data)] + [MIB] * 12 + [6 * MIB] * 3
-        objects = {file_path("/%d" % number).encode(): data[:size] for number, size in enumerate(sizes)}
-        with Raw(volume.port, 60, tls=True) as upload:
+        sizes = [17 * MIB] + [MIB] * 12 + [6 * MIB] * 3
+        objects = {file_path(f"/{number}").encode(): data[:size] for number, size in enumerate(sizes)}
+        with Raw(volume.port, timeout=60, tls=True) as upload:
             for path, body in objects.items():
                 upload.send(b"PUT %s HTTP/1.1\r\nHost: x\r\nContent-Length: %d\r\n\r\n" % (path, len(body)))
                 upload.send(body)
@@ -49,67 +88,53 @@ class StalledVolumeDownloadTest(ClusterTest):
 
         volume.stop()
         volume.start()  # A new process has no freed memory to reuse, and has verified nothing.
-        before = held_memory(volume)
+        memory_before = held_memory(volume)
 
-        # The volume server holds less than 1 MiB per stalled download.
-        with contextlib.ExitStack() as stack:
-            downloads = [stack.enter_context(Raw(volume.port, 60, rcvbuf=64 * 1024, tls=True))
-                         for _ in objects]
-            for download, path in zip(downloads, objects):
-                download.send(b"GET %s HTTP/1.1\r\nHost: x\r\nRange: bytes=77-\r\n\r\n" % path)
-                self.assertEqual(download.head()[0], 206)
-            first = downloads[0]  # It must stall after its reads have grown to their full size.
-            while len(first.buffer) < 7 * MIB:
-                piece = first.sock.recv(MIB)
-                self.assertTrue(piece)
-                first.buffer += piece
-            if not SANITIZED:
-                wait_for("the buffers are released",
-                         lambda: held_memory(volume) - before < len(objects) * MIB)
+        # A client requests each object, and stops reading after the response's head.
+        range_start = 77
+        downloads = []
+        for path in objects:
+            download = self.enterContext(Raw(volume.port, timeout=60, rcvbuf=64 * KIB, tls=True))
+            download.send(b"GET %s HTTP/1.1\r\nHost: x\r\nRange: bytes=%d-\r\n\r\n" % (path, range_start))
+            status, _ = download.head()
+            self.assertEqual(status, 206)
+            downloads.append(download)
 
-            # Every download then continues with the right bytes.
-            for download, body in zip(downloads, objects.values()):
-                received = bytearray(download.buffer)
-                while len(received) < len(body) - RANGE_START:
-                    piece = download.sock.recv(MIB)
-                    self.assertTrue(piece)
-                    received += piece
-                self.assertTrue(received == body[RANGE_START:])
+        # The largest download must stall after the server's reads have grown to their full size.
+        receive_until_buffered(downloads[0], 7 * MIB)
+
+        if not SANITIZED:  # A sanitizer keeps freed memory for a while.
+            wait_for("the server holds less than 1 MiB per download",
+                     lambda: held_memory(volume) - memory_before < len(downloads) * MIB)
+
+        # Every download then continues with the right bytes. assertEqual() would print megabytes.
+        for download, body in zip(downloads, objects.values()):
+            expected = body[range_start:]
+            receive_until_buffered(download, len(expected))
+            self.assertTrue(download.buffer == expected)
 
 
 class PausedDownloadTest(S3Test):
-    def wait_asleep(self, *servers):
-        """Waits until five samples in a row find no server running."""
-        states = []
-
-        def asleep():
-            states.append(any(map(is_running, servers)))
-            return states[-5:] == [False] * 5
-        wait_for("the servers sleep", asleep)
-
-    def test_a_client_stops_reading(self):
+    def test_the_servers_sleep_and_buffer_little_while_a_client_does_not_read(self):
         cluster = self.start_s3_store(volumes=1)
-        data, key = random.Random(1).randbytes(MIB) * 48, self.bucket + "/large"
+        key = self.bucket + "/large"
+        data = random.Random(1).randbytes(MIB) * 48
         self.ok(self.s3.put(key, data))
+        memory_before = cluster.master.peak_memory()
 
-        # The servers go to sleep whenever the client stops reading.
-        before, digest, left = cluster.master.peak_memory(), hashlib.md5(), len(data)
-        with Raw(self.s3.port, 60, rcvbuf=256 * 1024) as download:
-            self.assertEqual(download.send(self.s3.request_head("GET", key)).head()[0], 200)
-            digest.update(download.buffer)
-            left -= len(download.buffer)
-            for stop_at in (46 * MIB, 40 * MIB, 30 * MIB, 0):  # These are the bytes left at each stop.
-                self.wait_asleep(cluster.master, *cluster.volumes)
-                while left > stop_at:
-                    piece = download.sock.recv(MIB)
-                    self.assertTrue(piece)
-                    digest.update(piece)
-                    left -= len(piece)
+        with Raw(self.s3.port, timeout=60, rcvbuf=256 * KIB) as download:
+            download.send(self.s3.request_head("GET", key))
+            status, _ = download.head()
+            self.assertEqual(status, 200)
 
-        # The object arrives intact, and the master has buffered little of it.
-        self.assertEqual(digest.digest(), hashlib.md5(data).digest())
+            # The client pauses four times, and the servers go to sleep each time.
+            for position in (2 * MIB, 8 * MIB, 18 * MIB, len(data)):
+                wait_until_asleep(cluster.master, *cluster.volumes)
+                receive_until_buffered(download, position)
+
+        self.assertEqual(md5(download.buffer), md5(data))
         if not SANITIZED:  # A sanitizer keeps freed memory for a while.
-            self.assertLess(cluster.master.peak_memory() - before, 8 * MIB)
+            self.assertLess(cluster.master.peak_memory() - memory_before, 8 * MIB)
 
 
 if __name__ == "__main__":

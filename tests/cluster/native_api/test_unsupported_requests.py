@@ -1,6 +1,7 @@
 """A request that larder cannot carry out is refused before its body, and changes nothing."""
 import os
 import unittest
+from pathlib import Path
 
 from harness import ClusterTest, Raw, curl, quote
 
@@ -17,57 +18,74 @@ class UnsupportedTest(ClusterTest):
     def tearDown(self):
         self.assertEqual(self.cluster.get(self.object_key).body, b"the whole value")
 
-    def refused(self, answer, status, *words):
-        self.expect(answer, status)
-        for word in words:
-            self.assertIn(word, answer.body)
+    def assert_refused(self, response, status, *, saying):
+        self.expect(response, status)
+        self.assertIn(saying, response.body.decode())
 
-    def test_resumed_upload(self):
-        cluster = self.cluster
-        path = cluster.path("upload")
-        with open(path, "wb") as file:
-            file.write(os.urandom(3000))
+    def test_a_resumed_upload_of_curl_is_refused_with_advice(self):
+        path = self.cluster.path("upload")
+        Path(path).write_bytes(os.urandom(3000))
+        url = self.cluster.key_url(self.object_key)
 
         # `curl -C 2000` sends this header, except in the latest releases, which refuse that option.
-        resumed = curl("-H", "Content-Range: bytes 2000-4999/5000", "-T", path,
-                       cluster.key_url(self.object_key))
-        self.refused(resumed, 400, b"entire object", b"-C")
-        self.refused(cluster.put(self.object_key, "part", Content_Range="bytes 0-3/15"), 400,
-                     b"Content-Range")
+        response = curl("-H", "Content-Range: bytes 2000-4999/5000", "-T", path, url)
 
-    def test_multipart_uploads(self):
-        cluster = self.cluster
-        for method, query in (("PUT", "partNumber=1&uploadId=x"), ("POST", "uploads"),
-                              ("POST", "uploadId=x"), ("DELETE", "uploadId=x")):
-            answer = cluster.request(method, self.object_key, None if method == "DELETE" else b"part", {},
-                                     query)
-            self.refused(answer, 501, b"multipart", b"Send the object in one PUT")
+        self.assert_refused(response, 400, saying="entire object")
+        self.assertIn(b"-C", response.body)
 
-    def test_s3_subresources(self):
-        for query in ("acl", "tagging", "retention", "legal-hold"):
-            self.refused(self.cluster.request("PUT", self.object_key, b"<xml/>", {}, query), 501,
-                         b"S3 subresources")
-        self.refused(self.cluster.request("DELETE", self.object_key, query="tagging"), 501)
+    def test_a_put_of_a_range_is_refused(self):
+        response = self.cluster.put(self.object_key, "part", Content_Range="bytes 0-3/15")
 
-    def test_aws_chunked_bodies(self):
-        cluster = self.cluster
+        self.assert_refused(response, 400, saying="Content-Range")
+
+    def test_every_step_of_a_multipart_upload_is_refused(self):
+        key = self.object_key
+        responses = {
+            "UploadPart": self.cluster.request("PUT", key, b"part", query="partNumber=1&uploadId=x"),
+            "CreateMultipartUpload": self.cluster.request("POST", key, b"part", query="uploads"),
+            "CompleteMultipartUpload": self.cluster.request("POST", key, b"part", query="uploadId=x"),
+            "AbortMultipartUpload": self.cluster.request("DELETE", key, query="uploadId=x"),
+        }
+        for operation, response in responses.items():
+            with self.subTest(operation):
+                self.assert_refused(response, 501, saying="multipart")
+                self.assertIn(b"Send the object in one PUT", response.body)
+
+    def test_a_put_of_an_s3_subresource_is_refused(self):
+        for subresource in ("acl", "tagging", "retention", "legal-hold"):
+            response = self.cluster.request("PUT", self.object_key, b"<xml/>", query=subresource)
+            self.assert_refused(response, 501, saying="S3 subresources")
+
+    def test_a_delete_of_an_s3_subresource_is_refused(self):
+        self.expect(self.cluster.request("DELETE", self.object_key, query="tagging"), 501)
+
+    def test_an_aws_chunked_body_is_refused(self):
         frames = b"4\r\npart\r\n0\r\n\r\n"
-        for fields in ({"Content_Encoding": "aws-chunked"}, {"Content_Encoding": "gzip, aws-chunked"},
-                       {"x_amz_content_sha256": "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"}):
-            self.refused(cluster.put(self.object_key, frames, **fields), 501, b"aws-chunked")
+        cases = {
+            "the only encoding": {"Content-Encoding": "aws-chunked"},
+            "one of two encodings": {"Content-Encoding": "gzip, aws-chunked"},
+            "implied by the hash": {"x-amz-content-sha256": "STREAMING-AWS4-HMAC-SHA256-PAYLOAD"},
+        }
+        for case, headers in cases.items():
+            with self.subTest(case):
+                response = self.cluster.request("PUT", self.object_key, frames, headers)
+                self.assert_refused(response, 501, saying="aws-chunked")
 
-    def test_before_the_body(self):
+    def test_the_refusal_comes_before_the_body(self):
+        head = (f"PUT {quote(self.object_key)}?partNumber=1&uploadId=x HTTP/1.1\r\nHost: a\r\n"
+                "Content-Length: 5000000\r\nExpect: 100-continue\r\n\r\n")
+
         with Raw(self.cluster.port) as connection:
-            connection.send(("PUT %s?partNumber=1&uploadId=x HTTP/1.1\r\nHost: a\r\n"
-                             "Content-Length: 5000000\r\nExpect: 100-continue\r\n\r\n"
-                             % quote(self.object_key)).encode())
+            connection.send(head.encode())
             self.expect(connection.answer("PUT"), 501)
 
     def test_harmless_additions_of_s3_clients_are_accepted(self):
-        cluster, key = self.cluster, self.key()
-        self.expect(cluster.request("PUT", key, b"x", {"x-amz-content-sha256": "UNSIGNED-PAYLOAD"},
-                                    "x-id=PutObject"), 201)
-        self.assertEqual(cluster.get(key).body, b"x")
+        key = self.key()
+        headers = {"x-amz-content-sha256": "UNSIGNED-PAYLOAD"}
+
+        self.expect(self.cluster.request("PUT", key, b"x", headers, query="x-id=PutObject"), 201)
+
+        self.assertEqual(self.cluster.get(key).body, b"x")
 
 
 if __name__ == "__main__":

@@ -16,7 +16,8 @@ HEADERS = {"Content-Type": "text/html;\tcharset=utf-8",
            "Content-Language": "de, fr",
            "Cache-Control": "public, max-age=60",
            "Expires": "Thu, 01 Dec 2044 16:00:00 GMT"}
-CACHE_HEADERS = {"Cache-Control", "Expires"}
+CACHE_HEADERS = {name: HEADERS[name] for name in ("Cache-Control", "Expires")}
+HEADER_LIMIT = 2048  # in bytes; each stored header counts as the line "NAME: VALUE\n"
 SIZES = (20, 5000, 100 * 1000, 3000 * 1000)
 
 
@@ -25,95 +26,120 @@ def path_of(name):
     return "/sv00" + file_path("/" + name)
 
 
-class FieldsTest(ClusterTest):
+class VolumeHeadersTest(ClusterTest):
     OPTIONS = {"volumes": 2}
 
     def setUp(self):
-        self.volume, self.other = self.cluster.volumes
+        self.volume, self.other_volume = self.cluster.volumes
 
-    def expect_headers(self, answer, status, names=frozenset(HEADERS), others=()):
-        """Of the HEADERS, the response must have exactly `names`, and the different values in `others`."""
-        self.expect(answer, status)
-        found = {name: answer.headers[name.lower()] for name in HEADERS
-                 if name.lower() in answer.headers}
-        self.assertEqual(found, {name: HEADERS[name] for name in names} | dict(others))
+    def assert_response(self, response, status, headers):
+        """Checks that, of the names in HEADERS, the response has exactly those in `headers`."""
+        self.expect(response, status)
+        found = {name: response.headers[name.lower()] for name in HEADERS if name.lower() in response.headers}
+        self.assertEqual(found, headers)
 
-    def put(self, name, value, headers, volume=None, status=201):
-        url = (volume or self.volume).url + path_of(name)
-        answer = fetch("PUT", url, value, headers)
-        self.expect(answer, status)
+    def put_new(self, name, content, headers):
+        """Stores a new object on the first volume, and returns its URL."""
+        url = self.volume.url + path_of(name)
+        self.expect(fetch("PUT", url, content, headers), 201)
         return url
 
-    def test_reads_return_the_headers(self):
+    def test_reads_return_the_headers_until_an_overwrite_replaces_them(self):
         for size in SIZES:
-            value = gzip.compress(os.urandom(size))
-            url = self.put("S%d" % size, value, HEADERS)
+            with self.subTest(size=size):
+                name = f"S{size}"
+                content = gzip.compress(os.urandom(size))
+                url = self.put_new(name, content, HEADERS)
 
-            # GET, HEAD and a range return the headers. A 304 returns only those that caches need.
-            for _ in range(3):  # The object comes from the disk, and later from memory.
-                answer = fetch("GET", url)
-                self.expect_headers(answer, 200)
-                self.assertEqual(answer.body, value)
-            self.expect_headers(fetch("HEAD", url), 200)
-            self.expect_headers(fetch("GET", url, headers={"Range": "bytes=1-9"}), 206)
-            tag = answer.headers["etag"]
-            self.expect_headers(fetch("GET", url, headers={"If-None-Match": tag}), 304, CACHE_HEADERS)
+                # GET, HEAD and a range return the headers.
+                for _ in range(3):  # The object comes from the disk, and later from memory.
+                    download = fetch("GET", url)
+                    self.assert_response(download, 200, HEADERS)
+                    self.assertEqual(download.body, content)
+                self.assert_response(fetch("HEAD", url), 200, HEADERS)
+                self.assert_response(fetch("GET", url, headers={"Range": "bytes=1-9"}), 206, HEADERS)
 
-            # The headers belong to the object, so an overwrite replaces them.
-            self.put("S%d" % size, value, {"Content-Type": HEADERS["Content-Type"]}, status=204)
-            self.expect_headers(fetch("GET", url), 200, {"Content-Type"},
-                                {"Content-Disposition": "inline; filename*=UTF-8''S%d" % size})
+                # A 304 returns only those that caches need.
+                unchanged = fetch("GET", url, headers={"If-None-Match": download.headers["etag"]})
+                self.assert_response(unchanged, 304, CACHE_HEADERS)
+
+                # After an overwrite, no old header comes from the disk or from memory.
+                only_type = {"Content-Type": HEADERS["Content-Type"]}
+                self.expect(fetch("PUT", url, content, only_type), 204)
+                default_disposition = {"Content-Disposition": f"inline; filename*=UTF-8''{name}"}
+                self.assert_response(fetch("GET", url), 200, only_type | default_disposition)
 
     def test_a_copy_to_another_volume_keeps_the_headers(self):
         for size in SIZES:
-            value = os.urandom(size)
-            url = self.put("C%d" % size, value, HEADERS)
-            # An empty PUT with Larder-Copy-From: MD5 URL makes the other volume server fetch the object.
-            source = "%s %s" % (hashlib.md5(value).hexdigest(), url)
-            copy_url = self.put("C%d" % size, b"",
-                                {"Larder-Copy-From": source, "Larder-Copy-Timeout": "60000"},
-                                self.other)
-            answer = fetch("GET", copy_url)
-            self.expect_headers(answer, 200)
-            self.assertEqual(answer.body, value)
+            with self.subTest(size=size):
+                name = f"C{size}"
+                content = os.urandom(size)
+                source_url = self.put_new(name, content, HEADERS)
+                copy_url = self.other_volume.url + path_of(name)
 
-    def refused_put(self, status, *lines):
-        """Checks that a PUT with these headers is refused before its body, and stores nothing."""
+                # An empty PUT with these headers makes the other volume server fetch the object.
+                copy_headers = {"Larder-Copy-From": f"{hashlib.md5(content).hexdigest()} {source_url}",
+                                "Larder-Copy-Timeout": "60000"}
+                self.expect(fetch("PUT", copy_url, b"", copy_headers), 201)
+
+                download = fetch("GET", copy_url)
+                self.assert_response(download, 200, HEADERS)
+                self.assertEqual(download.body, content)
+
+    def refused_put(self, *headers, status):
+        """Checks that a PUT is refused before its body, and stores nothing. Returns the refusal's text."""
+        path = path_of("Refused")
+        lines = [f"PUT {path} HTTP/1.1", "Host: x", "Expect: 100-continue", "Content-Length: 5", *headers]
         with Raw(self.volume.port) as connection:
-            connection.send("\r\n".join(["PUT %s HTTP/1.1" % path_of("Refused"), "Host: x",
-                                         "Expect: 100-continue", "Content-Length: 5", *lines, "",
-                                         ""]).encode())
-            answer = connection.answer()
-            self.expect(answer, status)
-        self.expect(fetch("GET", self.volume.url + path_of("Refused")), 404)
-        return answer.body.decode()
+            connection.send(("\r\n".join(lines) + "\r\n\r\n").encode())
+            refusal = connection.answer()
 
-    def test_oversized_and_unsupported_headers_are_refused(self):
-        half = "x" * 1100  # Two of these exceed the limit of 2,048 bytes.
-        text = self.refused_put(431, "Cache-Control: " + half, "Content-Disposition: " + half)
-        self.assertIn("2048", text)
-        self.assertIn("aws-chunked", self.refused_put(501, "Content-Encoding: gzip,aws-chunked"))
-        self.refused_put(400, "Content-Range: bytes 0-4/10")
+        self.expect(refusal, status)
+        self.expect(fetch("GET", self.volume.url + path), 404)
+        return refusal.body.decode()
 
-    def test_headers_of_the_maximum_size(self):
-        headers = {"Cache-Control": "x" * (2048 - len("Cache-Control: \n"))}
-        url = self.put("Most", b"value", headers)
-        self.assertEqual(fetch("GET", url).headers["cache-control"], headers["Cache-Control"])
+    def test_headers_that_exceed_the_limit_together_are_refused(self):
+        over_half = "x" * 1100
 
-    def test_an_attribute_that_another_program_wrote(self):
-        """An attribute may contain anything. The server sends only the valid headers that it knows."""
-        url = self.put("Others", b"value", HEADERS)
+        refusal = self.refused_put(f"Cache-Control: {over_half}", f"Content-Disposition: {over_half}",
+                                   status=431)
+
+        self.assertIn(str(HEADER_LIMIT), refusal)
+
+    def test_an_aws_chunked_body_is_refused(self):
+        refusal = self.refused_put("Content-Encoding: gzip,aws-chunked", status=501)
+
+        self.assertIn("aws-chunked", refusal)
+
+    def test_a_put_of_a_range_is_refused(self):
+        self.refused_put("Content-Range: bytes 0-4/10", status=400)
+
+    def test_headers_of_the_maximum_size_are_stored(self):
+        longest = "x" * (HEADER_LIMIT - len("Cache-Control: \n"))
+
+        url = self.put_new("Most", b"value", {"Cache-Control": longest})
+
+        self.assertEqual(fetch("GET", url).headers["cache-control"], longest)
+
+    def test_only_valid_and_known_headers_are_sent_from_an_attribute(self):
+        """Another program may have written anything into the attribute."""
+        url = self.put_new("Others", b"value", HEADERS)
         file = self.volume.dir + path_of("Others")
-        # Beside one valid header, the texts have a header that larder never stores, empty lines, a carriage
-        # return in a value, and a line without a colon.
-        for text in (b"Set-Cookie: a=b\nCache-Control: no-store\n", b"\n\nCache-Control: no-store",
-                     b"Expires: a\rX-Evil: 1\nCache-Control: no-store\nCache-Control"):
-            os.setxattr(file, "user.larder.fields", text)
-            answer = fetch("GET", url)
-            self.expect(answer, 200)
-            self.assertEqual(answer.headers.get("cache-control"), "no-store")
-            for name in ("set-cookie", "x-evil", "expires"):
-                self.assertNotIn(name, answer.headers)
+        attributes = {
+            "a header that larder never stores": b"Set-Cookie: a=b\nCache-Control: no-store\n",
+            "empty lines": b"\n\nCache-Control: no-store",
+            "a carriage return in a value, and a line without a colon":
+                b"Expires: a\rX-Evil: 1\nCache-Control: no-store\nCache-Control",
+        }
+        for case, attribute in attributes.items():
+            with self.subTest(case):
+                os.setxattr(file, "user.larder.fields", attribute)
+
+                download = self.expect(fetch("GET", url), 200)
+
+                self.assertEqual(download.headers.get("cache-control"), "no-store")
+                for name in ("set-cookie", "x-evil", "expires"):
+                    self.assertNotIn(name, download.headers)
 
 
 if __name__ == "__main__":

@@ -4,13 +4,12 @@ A target is a named webhook in the master's --webhooks file, and a Receiver is t
 it. A target's backlog is its queue of undelivered events. A shard is a master that has a part of the keys,
 and its own queues.
 """
-import os
 import pathlib
 import re
 import signal
 import subprocess
 import unittest
-from unittest import mock
+from functools import partial
 
 from access import Secret, file_with
 from command_runner import ANY
@@ -27,147 +26,226 @@ MINIO = "MINIO_NOTIFY_WEBHOOK_"
 
 
 class BucketAndStatus(ClusterTest):
+    """Each test has a store whose target "first" accepts every event, and whose "second" refuses every
+    event. A backlog holds at most two events."""
+
     def setUp(self):
-        """The target "first" accepts every event, and "second" refuses every event."""
         self.first = Receiver(self)
         targets = targets_file(first=self.first, second=Receiver(self, status=500))
         self.cluster = self.new_cluster(volumes=1,
                                         master_options=["--webhooks", targets, "--webhook-backlog", "2"])
 
     def run_bucket(self, *args, **options):
+        """Runs `larder bucket photos`."""
         return self.cluster.run_larder("bucket", "photos", *args, **options)
 
     def rules(self):
+        """Returns the bucket's notification rules as XML, or None."""
         return self.run_bucket("--json").json()["settings"]["notification"]
 
-    def test_rules_and_figures(self):
-        cluster = self.cluster
+    def status_text(self):
+        return self.cluster.run_larder("status", exit_status=ANY).stdout
 
-        # --notify takes up to 16 target names, or "off" alone. It ignores case, spaces and repetitions.
-        too_many = ",".join(f"t{number}" for number in range(17))
-        for text in ("", ",", "first,off", self.first.url, too_many):
-            self.assertIn("--notify: ", self.run_bucket("--create", "--notify", text, exit_status=2).stderr)
+    def test_notify_refuses_an_invalid_list_of_targets(self):
+        cases = {
+            "empty": "",
+            "only a comma": ",",
+            "off beside a name": "first,off",
+            "a URL": self.first.url,
+            "more than 16 names": ",".join(f"t{number}" for number in range(17)),
+        }
+        for case, targets in cases.items():
+            with self.subTest(case):
+                refusal = self.run_bucket("--create", "--notify", targets, exit_status=2)
+                self.assertIn("--notify: ", refusal.stderr)
+
+    def test_notify_ignores_case_spaces_and_repetitions(self):
         created = self.run_bucket("--create", "--notify", "First, second,first")
+
         self.assertIn("notifications: first,second.", created.stdout)
-        self.assertIn("Notifications:\n  QueueConfiguration\n    Id: larder-notify-first\n",
-                      self.run_bucket().stdout)
+        settings = self.run_bucket().stdout
+        self.assertIn("Notifications:\n  QueueConfiguration\n    Id: larder-notify-first\n", settings)
 
-        # The rules report writes and deletes.
-        self.expect(cluster.put("/photos/a", b"a"), 201)
-        cluster.run_larder("rm", "/photos/a")
-        self.assertEqual([event.name for event in self.first.wait(2)],
-                         ["ObjectCreated:Put", "ObjectRemoved:Delete"])
+    def test_writes_and_deletes_are_reported_and_the_status_counts_them(self):
+        self.run_bucket("--create", "--notify", "First, second,first")
 
-        # A third event overflows the backlog of "second". The status shows both queues in a table.
-        self.expect(cluster.put("/photos/b", b"b"), 201)
-        table = (r"\nWEBHOOK +BACKLOG +OLDEST +DELIVERED +DROPPED\s+first +0 +- +3 +0\s+"
-                 r"second +2 +\d+:\d\d +0 +1\s+Last error: [^\n]*500")
-        wait_for("the status has the figures",
-                 lambda: re.search(table, cluster.run_larder("status", exit_status=ANY).stdout), every=0.3)
-        self.assertRegex(on_terminal(cluster, "status")[1], table)
-        self.assertNotIn("\nwebhooks", cluster.run_larder("status", exit_status=ANY).stdout)
+        self.expect(self.cluster.put("/photos/a", b"a"), 201)
+        self.cluster.run_larder("rm", "/photos/a")
+        events = self.first.wait(count=2)
+        self.assertEqual([event.name for event in events], ["ObjectCreated:Put", "ObjectRemoved:Delete"])
 
-        # An unknown target is refused with advice.
+        # A third event overflows the backlog of "second".
+        self.expect(self.cluster.put("/photos/b", b"b"), 201)
+        table = (r"\nWEBHOOK +BACKLOG +OLDEST +DELIVERED +DROPPED\s+"
+                 r"first +0 +- +3 +0\s+"
+                 r"second +2 +\d+:\d\d +0 +1\s+"
+                 r"Last error: [^\n]*500")
+        wait_for("the status has the figures", lambda: re.search(table, self.status_text()), every=0.3)
+
+        _, screen = on_terminal(self.cluster, "status")
+        self.assertRegex(screen, table)
+        self.assertNotIn("\nwebhooks", self.status_text())
+
+    def test_an_unknown_target_is_refused_with_the_known_ones(self):
+        self.run_bucket("--create", "--notify", "first,second")
+
         refusal = self.run_bucket("--notify", "third", "--expire", "1", exit_status=1)
+
         self.assertIn("The targets are: first, second", refusal.stderr)
         self.assertIn("Not attempted: expiry", refusal.stderr)
-        refusal = cluster.run_larder("bucket", "videos", "--create", "--notify", "third", exit_status=1)
+
+    def test_an_unknown_target_for_a_new_bucket_is_refused_with_advice(self):
+        refusal = self.run_bucket("--create", "--notify", "third", exit_status=1)
+
         self.assertIn("try again without --create", refusal.stderr)
 
-        # "off" removes the rules.
-        self.assertIn("notifications: off\n", self.run_bucket("--notify", "off").stdout)
+    def test_notify_off_removes_the_rules(self):
+        self.run_bucket("--create", "--notify", "first,second")
+
+        turned_off = self.run_bucket("--notify", "off")
+
+        self.assertIn("notifications: off\n", turned_off.stdout)
         self.assertIsNone(self.rules())
         self.assertIn("Notifications: not configured\n", self.run_bucket().stdout)
 
-        # The command names the rules that another tool has made, and leaves them alone.
-        foreign = document(rule("first", name="mine", suffix="<.jpg"), rule("second", prefix="in/"))
-        self.expect(fetch("PUT", cluster.url + "/admin/buckets/photos?notification", foreign), 200)
-        before = self.rules()
-        for value, exit_status, warning, own_rules in (
-                ("first", 0, "other notification rules still apply", ["first"]),
-                ("second", 0, "other notification rules still apply", ["second"]),
-                ("off", 1, "cannot take effect", [])):
-            finished = self.run_bucket("--notify", value, exit_status=exit_status)
-            message = finished.stderr if exit_status else finished.stdout
-            self.assertIn(warning, message)
-            self.assertRegex(message,
-                             r'rule "mine" reports s3:\S+.* to \S+:first:webhook\. The notification')
-            self.assertEqual(re.findall(r"larder-notify-(\w+)", self.rules()), own_rules)
-        self.assertEqual(self.rules(), before)
+    def test_the_rules_of_another_tool_are_named_and_left_alone(self):
+        self.run_bucket("--create")
+        other_rules = document(rule("first", name="mine", suffix="<.jpg"), rule("second", prefix="in/"))
+        self.expect(fetch("PUT", self.cluster.url + "/admin/buckets/photos?notification", other_rules), 200)
+        rules_before = self.rules()
+        names_the_rule = r'rule "mine" reports s3:\S+.* to \S+:first:webhook\. The notification'
+
+        # Each --notify replaces only the command's own rule, whose ID is larder-notify-TARGET.
+        for target in ("first", "second"):
+            message = self.run_bucket("--notify", target).stdout
+            self.assertIn("other notification rules still apply", message)
+            self.assertRegex(message, names_the_rule)
+            self.assertEqual(re.findall(r"larder-notify-(\w+)", self.rules()), [target])
+
+        # "off" removes that rule, but fails, because the other rules still send events.
+        refusal = self.run_bucket("--notify", "off", exit_status=1)
+        self.assertIn("cannot take effect", refusal.stderr)
+        self.assertRegex(refusal.stderr, names_the_rule)
+        self.assertNotIn("larder-notify-", self.rules())
+        self.assertEqual(self.rules(), rules_before)
 
 
 @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
 class Follower(MastersTest):
-    def test_the_figures_come_from_the_leader(self):
+    def test_every_master_shows_the_figures_of_the_leader(self):
         secret = Secret().options
-        cluster = self.new_masters(masters=2, etcds=1, volumes=1, volume_options=secret, master_options=[
-            "--webhooks", targets_file(hook=Receiver(self, status=500)), *secret, "--credentials",
-            file_with("root secret admin\nanonymous - read,write /photos/\n")])
-        self.enterContext(mock.patch.dict(os.environ, LARDER_ACCESS_KEY="root", LARDER_SECRET_KEY="secret"))
+        targets = targets_file(hook=Receiver(self, status=500))
+        accounts = file_with("root secret admin\nanonymous - read,write /photos/\n")
+        cluster = self.new_masters(masters=2, etcds=1, volumes=1, volume_options=secret,
+                                   master_options=["--webhooks", targets, *secret, "--credentials", accounts])
+        run_as_root = partial(cluster.run_larder,
+                              variables={"LARDER_ACCESS_KEY": "root", "LARDER_SECRET_KEY": "secret"})
         wait_for("the bucket exists",
-                 lambda: cluster.run_larder("bucket", "photos", "--create", exit_status=ANY).exit_status == 0)
-        cluster.run_larder("bucket", "photos", "--notify", "hook")
+                 lambda: run_as_root("bucket", "photos", "--create", exit_status=ANY).exit_status == 0)
+        run_as_root("bucket", "photos", "--notify", "hook")
+
         self.expect(cluster.put("/photos/a", b"a"), 201)
 
+        def shows_one_waiting_event(master):
+            status = run_as_root("-m", master.url, "status", exit_status=ANY).stdout
+            # The columns are WEBHOOK, BACKLOG, OLDEST, DELIVERED and DROPPED.
+            return re.search(r"\nhook +1 +\d+:\d\d +0 +0\n  Last error: .*500", status)
+
         for master in cluster.masters:
-            def has_figures(master=master):
-                status = cluster.run_larder("-m", master.url, "status", exit_status=ANY).stdout
-                return re.search(r"\nhook +1 +\d+:\d\d +0 +0\n  Last error: .*500", status)
-            wait_for("the status has the figures", has_figures, every=0.3)
+            wait_for(f"{master.name} has the figures", partial(shows_one_waiting_event, master), every=0.3)
 
 
 class Server(ServerTest):
-    def test_a_file_or_minios_variables(self):
-        receiver, machine = Receiver(self), self.local_machine()
-        path, url = str(machine.root / "targets"), receiver.url + "/hidden"
+    """`larder server` gets its targets from a file, or from MinIO's variables.
 
-        # An invalid file or variable prevents the start.
+    The word "hidden" marks every URL and token that must not leak. `machine.env` is the environment of each
+    start. assert_refused() checks that a start fails with a message, and changes no file.
+    """
+
+    def setUp(self):
+        self.receiver = Receiver(self)
+        self.url = self.receiver.url + "/hidden"
+
+    def test_an_invalid_file_prevents_the_start(self):
+        machine = self.local_machine()
+        path = str(machine.root / "targets")
+
+        # The file does not exist yet.
         self.assert_refused(machine, ["--webhooks", path, "disk"], path, status=2)
-        self.assert_refused(machine, ["--webhooks", url, "disk"], "not a URL", status=2)
+
+        # The option has a URL instead of a file.
+        self.assert_refused(machine, ["--webhooks", self.url, "disk"], "not a URL", status=2)
+
         write_targets(path, thumbs="ftp://127.0.0.1/hidden")
         self.assert_refused(machine, ["--webhooks", path, "disk"], "line 1: the URL must begin", status=2)
-        # The word "hidden" marks every URL and token that must not leak.
-        for wrong in ("ENDPOINT_A=hidden", "ENABLE_A=maybe", "AUTH_TOKEN_A=hidden #1"):
-            machine.env = [f"{MINIO}ENDPOINT_A={url}", MINIO + wrong]
+
+        self.assertNotIn("hidden", machine.logs())
+
+    def test_an_invalid_variable_prevents_the_start(self):
+        machine = self.local_machine()
+
+        for invalid in ("ENDPOINT_A=hidden", "ENABLE_A=maybe", "AUTH_TOKEN_A=hidden #1"):
+            machine.env = [f"{MINIO}ENDPOINT_A={self.url}", MINIO + invalid]
             self.assert_refused(machine, ["disk"], MINIO + "ENDPOINT_A: ", status=2)
 
-        # MinIO's variables configure targets. Their secrets reach no child's command line or environment.
-        machine.env = [f"{MINIO}ENDPOINT={url}", f"{MINIO}ENDPOINT_MY_APP= {url}/2 ",
-                       f"{MINIO}ENABLE_MY_APP=on",
-                       f'{MINIO}AUTH_TOKEN_MY_APP=#"hidden"',
-                       f"{MINIO}ENDPOINT_OLD={url}", f"{MINIO}ENABLE_OLD=Off"]
+        self.assertNotIn("hidden", machine.logs())
+
+    def test_minios_variables_configure_targets_until_a_file_overrides_them(self):
+        machine = self.local_machine()
+        url = self.url
+        machine.env = [
+            f"{MINIO}ENDPOINT={url}",  # Without a suffix, the target's name is "_".
+            f"{MINIO}ENDPOINT_MY_APP= {url}/2 ",
+            f"{MINIO}ENABLE_MY_APP=on",
+            f'{MINIO}AUTH_TOKEN_MY_APP=#"hidden"',
+            f"{MINIO}ENDPOINT_OLD={url}",
+            f"{MINIO}ENABLE_OLD=Off",
+        ]
         ignored = [MINIO + "CLIENT_CERT", MINIO + "QUEUE_DIR_MY_APP", MINIO + "AUTH_TOKEN_NONE",
                    "MINIO_NOTIFY_KAFKA_BROKERS"]
-        printed = machine.start("disk", env=[name + "=hidden" for name in ignored])
-        self.assertCountEqual(re.findall(r"(\w+) is ignored", printed), ignored)
-        self.assertEqual((machine.home / "minio-webhooks").stat().st_mode & 0o777, 0o600)
-        for child in machine.parts().values():
-            for name in ("cmdline", "environ"):
-                self.assertNotIn(b"hidden", pathlib.Path(f"/proc/{child}/{name}").read_bytes())
 
-        # Only the enabled targets exist, and each gets its own URL and token. The variable without a
-        # suffix defines the target "_".
+        # The start names the variables that have no effect.
+        banner = machine.start("disk", env=[name + "=hidden" for name in ignored])
+        self.assertCountEqual(re.findall(r"(\w+) is ignored", banner), ignored)
+
+        # The secrets go into a private file, and reach no child's command line or environment.
+        generated_file = machine.home / "minio-webhooks"
+        self.assertEqual(generated_file.stat().st_mode & 0o777, 0o600)
+        for pid in machine.parts().values():
+            self.assertNotIn(b"hidden", pathlib.Path(f"/proc/{pid}/cmdline").read_bytes())
+            self.assertNotIn(b"hidden", pathlib.Path(f"/proc/{pid}/environ").read_bytes())
+
+        # Only the enabled targets exist.
         machine.run_larder("bucket", "photos", "--create", "--notify", "_,MY_APP")
         refusal = machine.run_larder("bucket", "photos", "--notify", "old", exit_status=1)
         self.assertIn("The targets are: _, my_app", refusal.stderr)
+
+        # Each target gets its own URL and token.
+        def paths_and_tokens():
+            events = list(self.receiver.accepted)
+            return {(event.path, event.headers.get("authorization")) for event in events}
+
         self.fill(machine, {"/photos/a": b"a"})
-
-        def deliveries():
-            return {(event.path, event.headers.get("authorization")) for event in list(receiver.accepted)}
         expected = {("/hook/hidden", None), ("/hook/hidden/2", 'Bearer #"hidden"')}
-        wait_for("both targets have the event", lambda: deliveries() == expected)
+        wait_for("both targets have the event", lambda: paths_and_tokens() == expected)
 
-        # A file overrides the variables. A reload reads it again, unless it is invalid.
+        # A file overrides the variables. The server's working directory is one level below that file.
+        path = str(machine.root / "targets")
         write_targets(path, thumbs=url)
-        printed = machine.restart("--webhooks", "../targets", "disk")
-        self.assertIn("ENDPOINT is ignored, because --webhooks", printed)
+        banner = machine.restart("--webhooks", "../targets", "disk")
+        self.assertIn("ENDPOINT is ignored, because --webhooks", banner)
+
+        # A reload reads the file again.
         write_targets(path, thumbs=url, more=url)
         machine.run_larder("reload", machine.server.pid)
         machine.run_larder("bucket", "photos", "--notify", "thumbs,more")
+
+        # A reload refuses an invalid file.
         write_targets(path, thumbs="hidden")
         refusal = machine.run_larder("reload", machine.server.pid, exit_status=1)
         self.assertIn("The old targets stay in use", refusal.stderr)
-        self.assertFalse((machine.home / "minio-webhooks").exists())
+
+        self.assertFalse(generated_file.exists())
         self.assertNotIn("hidden", machine.logs())
 
 
@@ -177,7 +255,7 @@ class LeavingShard(ShardsTest):
         shard = store.join()
         keys = {store.key_of(shard, f"{prefix}{number}-") for number in range(5)}
         for key in keys:
-            self.soon(lambda key=key: store.put(key, b"v"), 201)
+            self.soon(partial(store.put, key, b"v"), 201)
         return shard, keys
 
     def start_blocked_removal(self, store, name):
@@ -195,9 +273,10 @@ class LeavingShard(ShardsTest):
         return command, log
 
     def test_its_events_are_delivered_or_dropped_on_request(self):
-        receiver, healthy = Receiver(self, status=503), Receiver(self)
-        store = self.new_store(volumes=1,
-                               master_options=["--webhooks", targets_file(hook=receiver, other=healthy)])
+        receiver = Receiver(self, status=503)
+        healthy_receiver = Receiver(self)
+        targets = targets_file(hook=receiver, other=healthy_receiver)
+        store = self.new_store(volumes=1, master_options=["--webhooks", targets])
         store.run_larder("bucket", "photos", "--create", "--notify", "hook,other")
 
         # The command waits while a target refuses the shard's events, and can be interrupted.
@@ -216,19 +295,20 @@ class LeavingShard(ShardsTest):
 
         # With --force, the shard drops the events for the stuck target, and logs their number.
         receiver.status = 503
-        shard, dropped = self.join_and_write(store, "/photos/dropped")
-        own = store.key_of(store.master, "/photos/own")
-        self.soon(lambda: store.put(own, b"v"), 201)
+        shard, dropped_keys = self.join_and_write(store, "/photos/dropped")
+        key_of_first_shard = store.key_of(store.master, "/photos/own")
+        self.soon(lambda: store.put(key_of_first_shard, b"v"), 201)
         with racing():  # The shard is killed as soon as the command returns.
             removal = store.run_larder("remove-shard", "--force", "3")
         shard.kill()
         self.assertIn("the shard drops them", removal.stderr)
-        counts = re.findall(r"target=(\w+) event=dropped count=(\d+)", shard.log_text())
-        self.assertEqual({name for name, _ in counts}, {"hook"})
-        self.assertEqual(sum(int(count) for _, count in counts), len(dropped))
+        drops = re.findall(r"target=(\w+) event=dropped count=(\d+)", shard.log_text())
+        self.assertEqual({target for target, _ in drops}, {"hook"})
+        self.assertEqual(sum(int(count) for _, count in drops), len(dropped_keys))
 
-        # No other event is lost.
+        # No other event is lost, and the healthy target gets the dropped ones too.
         receiver.status = 200
-        receiver.wait(len(keys) + 1)
-        self.assertEqual(receiver.keys(), keys | {own})
-        healthy.wait(len(keys | dropped) + 1)
+        kept_keys = keys | {key_of_first_shard}
+        receiver.wait(count=len(kept_keys))
+        self.assertEqual(receiver.keys(), kept_keys)
+        healthy_receiver.wait(count=len(kept_keys | dropped_keys))
