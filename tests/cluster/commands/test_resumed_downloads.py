@@ -10,24 +10,31 @@ SIZE = 24 * 1024 * 1024  # This is more than sockets and pipes can hold.
 ESTABLISHED = "01"  # A connection's state in /proc/net/tcp.
 
 
-def unsent(port):
-    """Returns the unsent bytes in the connections of the server at this port."""
+def unsent_bytes(port):
+    """Returns the number of unsent bytes in the connections of the server at this port."""
     with open("/proc/net/tcp") as table:
-        rows = [line.split() for line in table][1:]
-    return sum(int(queues.split(":")[0], 16) for _, local_address, _, state, queues, *_ in rows
-               if local_address.endswith(":%04X" % port) and state == ESTABLISHED)
+        _heading, *lines = table
+
+    total = 0
+    for line in lines:
+        _slot, local_address, _remote_address, state, queues, *_ = line.split()
+        if local_address.endswith(f":{port:04X}") and state == ESTABLISHED:
+            send_queue, _receive_queue = queues.split(":")
+            total += int(send_queue, 16)
+    return total
 
 
 class ResumeTest(ClusterTest):
-    def begin(self, cluster, key, *args):
+    def start_download(self, cluster, key):
         """Starts a download. Returns the process, its first bytes, and the volume that it reads from."""
-        download = subprocess.Popen([BIN + "/larder", "get", "-m", cluster.url, key, *args],
+        download = subprocess.Popen([BIN + "/larder", "get", "-m", cluster.url, key],
                                     stdout=subprocess.PIPE, stderr=subprocess.PIPE)
         self.addCleanup(download.stderr.close)
         self.addCleanup(download.stdout.close)
         first = download.stdout.read(100000)
         # The download now blocks on its full pipe, so the volume that serves it has the most unsent bytes.
-        return download, first, max(cluster.volumes, key=lambda volume: unsent(volume.port))
+        source = max(cluster.volumes, key=lambda volume: unsent_bytes(volume.port))
+        return download, first, source
 
     def test_the_download_continues_from_another_replica(self):
         """Bytes in a pipe cannot be taken back, so the other replica must continue at the right offset."""
@@ -35,11 +42,12 @@ class ResumeTest(ClusterTest):
         value = os.urandom(SIZE)
         self.expect(cluster.put("/k", value), 201)
 
-        download, first, volume = self.begin(cluster, "/k")
+        download, first, volume = self.start_download(cluster, "/k")
         volume.kill()
         rest = download.stdout.read()
 
-        self.assertEqual((download.wait(60 * SLOW), download.stderr.read()), (0, b""))
+        self.assertEqual(download.stderr.read(), b"")
+        self.assertEqual(download.wait(60 * SLOW), 0)
         self.assertTrue(first + rest == value)
 
     def test_the_download_continues_when_the_only_volume_returns(self):
@@ -47,13 +55,14 @@ class ResumeTest(ClusterTest):
         value = os.urandom(SIZE)
         self.expect(cluster.put("/k", value), 201)
 
-        download, first, volume = self.begin(cluster, "/k")
+        download, first, volume = self.start_download(cluster, "/k")
         volume.kill()
         with racing():  # The download resumes before the master has checked the volume.
             volume.start()
         rest = download.stdout.read()
 
-        self.assertEqual((download.wait(60 * SLOW), download.stderr.read()), (0, b""))
+        self.assertEqual(download.stderr.read(), b"")
+        self.assertEqual(download.wait(60 * SLOW), 0)
         self.assertTrue(first + rest == value)
 
     def test_the_download_does_not_continue_with_a_replaced_object(self):
@@ -61,7 +70,7 @@ class ResumeTest(ClusterTest):
         cluster = self.new_cluster(volumes=1, master_options=["--overwrite"])
         self.expect(cluster.put("/k", os.urandom(SIZE)), 201)
 
-        download, _, volume = self.begin(cluster, "/k")
+        download, _, volume = self.start_download(cluster, "/k")
         self.expect(cluster.put("/k", os.urandom(SIZE)), 201)
         volume.kill()
         volume.start()

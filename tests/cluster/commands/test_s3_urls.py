@@ -21,6 +21,8 @@ old pw write /s3
 
 
 class S3Urls(ClusterTest):
+    """Commands run in the new directory `self.home`, which has the files "file" and "dir/f"."""
+
     OPTIONS = {"volumes": 1, "subvolumes": 1,
                "master_options": ["--overwrite", "--credentials", file_with(ACCOUNTS)]}
 
@@ -38,7 +40,7 @@ class S3Urls(ClusterTest):
     def run_as_root(self, *args, **options):
         return self.run_as("root", *args, **options)
 
-    def store(self, *keys):
+    def store_own_names(self, *keys):
         """Stores objects whose content is their key."""
         for key in keys:
             self.expect(self.cluster.request("PUT", key, key.encode(), basic("root:pw")), 201)
@@ -49,45 +51,58 @@ class S3Urls(ClusterTest):
     def read(self, key):
         return self.run_as_root("get", "--raw", key).stdout
 
-    def test_get_into_a_directory(self):
-        self.store("/into/deep/name", "/into/folder/")
+    def test_get_into_a_directory_uses_the_last_part_of_the_key(self):
+        self.store_own_names("/into/deep/name")
+
         for directory in (".", "dir/"):
             self.run_as_root("get", "s3://into/deep/name", directory)
             self.assertEqual((self.home / directory / "name").read_text(), "/into/deep/name")
-        self.assertIn("directory", self.run_as_root("get", "/into/folder/", "dir", exit_status=1).stderr)
+
+    def test_get_into_a_directory_refuses_a_key_that_ends_with_a_slash(self):
+        self.store_own_names("/into/folder/")
+
+        refusal = self.run_as_root("get", "/into/folder/", "dir", exit_status=1)
+
+        self.assertIn("directory", refusal.stderr)
+
+    def notes_about_new_buckets(self, *args, user="root", **options):
+        """Runs a command, and returns those notes. They belong on standard error."""
+        finished = self.run_as(user, *args, **options)
+        self.assertNotIn("Created", finished.stdout)
+        return [line for line in finished.stderr.splitlines() if "Created" in line]
+
+    def assert_mentions_bucket_once(self, *args, bucket, user="root"):
+        """Runs a command twice. Only the first run creates the bucket, and says so."""
+        self.assertEqual(self.notes_about_new_buckets(*args, user=user),
+                         [f"Created the bucket '{bucket}', which did not exist."])
+        self.assertEqual(self.notes_about_new_buckets(*args, user=user), [])
 
     def test_a_new_bucket_is_mentioned_once(self):
-        def notes(*args, user="root", **options):
-            """Runs a command, and returns its notes about new buckets."""
-            finished = self.run_as(user, *args, **options)
-            self.assertNotIn("Created", finished.stdout)
-            return [line for line in finished.stderr.splitlines() if "Created" in line]
+        (self.home / "dir/g").write_text("second")  # A second file must not cause a second note.
 
-        (self.home / "dir/g").write_text("second")
+        self.assert_mentions_bucket_once("put", "file", "s3://typo1/key", bucket="typo1")
+        self.assert_mentions_bucket_once("put", "s3://typo2/key", "file", bucket="typo2")
+        self.assert_mentions_bucket_once("put", "-r", "dir", "s3://typo3", bucket="typo3", user="writer")
+        self.assert_mentions_bucket_once("sync", "dir", "s3://typo4/p", bucket="typo4")
+        self.assert_mentions_bucket_once("cp", "s3://typo1/key", "s3://typo5/key", bucket="typo5")
+        self.assert_mentions_bucket_once("cp", "-r", "s3://typo3", "s3://typo6", bucket="typo6")
+
+    def test_no_bucket_is_mentioned_if_nothing_is_stored(self):
         (self.home / "nothing").mkdir()
-        # There is no note if nothing is stored, or if the key is not written as a URL.
-        self.assertEqual(notes("put", "-r", "nothing", "s3://typo1"), [])
-        self.assertEqual(notes("put", "absent", "s3://typo1/key", exit_status=1), [])
-        self.assertEqual(notes("put", "/native/key", "file"), [])
 
-        # Each command creates the next bucket, and says so only the first time.
-        commands = (("root", "put", "file", "s3://typo1/key"),
-                    ("root", "put", "s3://typo2/key", "file"),
-                    ("writer", "put", "-r", "dir", "s3://typo3"),
-                    ("root", "sync", "dir", "s3://typo4/p"),
-                    ("root", "cp", "s3://typo1/key", "s3://typo5/key"),
-                    ("root", "cp", "-r", "s3://typo3", "s3://typo6"))
-        for number, (user, *args) in enumerate(commands, 1):
-            self.assertEqual(notes(*args, user=user),
-                             [f"Created the bucket 'typo{number}', which did not exist."])
-            self.assertEqual(notes(*args, user=user), [])
+        self.assertEqual(self.notes_about_new_buckets("put", "-r", "nothing", "s3://unused"), [])
+        self.assertEqual(self.notes_about_new_buckets("put", "absent", "s3://unused/key", exit_status=1), [])
 
-        # There is no note for an empty bucket that was created explicitly.
+    def test_no_bucket_is_mentioned_if_the_key_is_not_written_as_a_url(self):
+        self.assertEqual(self.notes_about_new_buckets("put", "/native/key", "file"), [])
+
+    def test_an_empty_bucket_that_was_created_explicitly_is_not_mentioned(self):
         self.expect(self.cluster.request("PUT", "/admin/buckets/made", b"", basic("root:pw")), 200)
-        self.assertEqual(notes("put", "file", "s3://made/key"), [])
 
-    def test_every_command(self):
-        self.store("/all2/other")
+        self.assertEqual(self.notes_about_new_buckets("put", "file", "s3://made/key"), [])
+
+    def test_every_command_accepts_urls(self):
+        self.store_own_names("/all2/other")
 
         # The commands that write accept URLs.
         self.run_as_root("put", "s3://all/a", "file")
@@ -119,12 +134,13 @@ class S3Urls(ClusterTest):
         self.run_as_root("rm", "-r", "s3://all")
         self.assertEqual(self.keys("/all"), ["/all2/a", "/all2/other"])
 
+    def test_bench_accepts_a_url_as_its_prefix(self):
         self.run_as_root("bench", "--op", "put", "--keys", "1", "--prefix", "s3://bench")
         self.assertEqual(self.keys("/bench"), ["/bench/0000000000"])
 
     def test_a_url_without_a_bucket_is_the_whole_store(self):
         self.cluster = self.new_cluster(**self.OPTIONS)
-        self.store("/b/k")
+        self.store_own_names("/b/k")
         self.assertEqual(self.run_as_root("ls", "s3://").stdout, "/b/k\n")
         self.assertIn("--all", self.run_as_root("rm", "-r", "s3://", exit_status=2).stderr)
         self.assertIn("bucket is missing", self.run_as_root("rm", "s3:///b/k", exit_status=1).stderr)
@@ -136,7 +152,7 @@ class S3Urls(ClusterTest):
             self.assertEqual(self.run_as_root("ls", "-0", "s3://names/" + name).stdout, "/names/%s\0" % name)
 
     def test_the_literal_key_wins(self):
-        self.store("/s3://lit/k", "/lit/k", "/lit/only", "/s3://lit/5%", "/lit/5%")
+        self.store_own_names("/s3://lit/k", "/lit/k", "/lit/only", "/s3://lit/5%", "/lit/5%")
 
         # A key that really begins with "s3://" takes precedence for reads.
         self.assertEqual(self.run_as_root("get", "s3://lit/k").stdout, "/s3://lit/k")
@@ -162,42 +178,54 @@ class S3Urls(ClusterTest):
         self.assertEqual(self.read("/lit/k"), "/lit/k")
 
     def test_local_paths_never_become_keys(self):
-        self.store("/slip/k")
-        before = self.keys("/")
+        self.store_own_names("/slip/k")
+        keys_before = self.keys("/")
 
-        # Each mix-up of a path and a URL gets the command that was probably meant.
-        for line, advice in (("cp file s3://slip/x", "larder put"), ("mv -r dir s3://slip/", "larder put -r"),
-                             ("cp s3://slip/k new", "larder get"), ("cp s3://slip/k .", "larder get"),
-                             ("mv s3://slip/k dir/new", "larder get"), ("cp s3://slip/k -", "larder get"),
-                             ("cp s3://slip/k %s/new" % self.home, "larder get"),
-                             ("cp -r s3://slip new/", "larder get -r"),
-                             ("sync s3://slip dir", "larder get -r"),
-                             ("sync s3://slip s3://slip2", "larder cp -r"),
-                             ("put s3://slip/k s3://slip/x", "larder cp"),
-                             ("put s3://slip file", "larder put FILE"),
-                             ("get -r dir s3://slip/", "larder put")):
+        # Each mix-up of a path and a URL is refused, with the command that was probably meant.
+        advice_for = {
+            "cp file s3://slip/x": "larder put",
+            "mv -r dir s3://slip/": "larder put -r",
+            "cp s3://slip/k new": "larder get",
+            "cp s3://slip/k .": "larder get",
+            "mv s3://slip/k dir/new": "larder get",
+            "cp s3://slip/k -": "larder get",
+            f"cp s3://slip/k {self.home}/new": "larder get",
+            "cp -r s3://slip new/": "larder get -r",
+            "sync s3://slip dir": "larder get -r",
+            "sync s3://slip s3://slip2": "larder cp -r",
+            "put s3://slip/k s3://slip/x": "larder cp",
+            "put s3://slip file": "larder put FILE",
+            "get -r dir s3://slip/": "larder put",
+        }
+        for line, advice in advice_for.items():
             with self.subTest(line):
-                self.assertIn(advice, self.run_as_root(*line.split(), exit_status=2).stderr)
+                refusal = self.run_as_root(*line.split(), exit_status=2)
+                self.assertIn(advice, refusal.stderr)
 
         # Neither the store nor the local directory has changed.
-        self.assertEqual(self.keys("/"), before)
+        self.assertEqual(self.keys("/"), keys_before)
         self.assertEqual(sorted(os.listdir(self.home)), ["dir", "file"])
 
-    def test_limited_access_keys(self):
+    def test_an_access_key_that_is_limited_to_a_bucket_can_use_urls(self):
         self.run_as("limited", "sync", "dir", "s3://limited")
         self.run_as("limited", "mv", "s3://limited/f", "s3://limited/g")
+
         self.assertEqual(self.run_as("limited", "ls", "s3://limited").stdout, "/limited/g\n")
 
-        # An access key that may not read still deletes the literal key first.
+    def test_an_access_key_that_may_not_read_still_deletes_the_literal_key_first(self):
         self.run_as("writer", "put", "file", "s3://blind/k")
-        self.store("/s3://blind/k")
+        self.store_own_names("/s3://blind/k")
+
         self.run_as("writer", "rm", "s3://blind/k")
-        self.assertEqual((self.keys("/s3://blind/"), self.keys("/blind/")), ([], ["/blind/k"]))
+        self.assertEqual(self.keys("/s3://blind/"), [])
+        self.assertEqual(self.keys("/blind/"), ["/blind/k"])
+
         self.run_as("writer", "rm", "s3://blind/k")
         self.assertEqual(self.keys("/blind/"), [])
 
-        # One that may write only below /s3 gets the literal key.
+    def test_an_access_key_that_may_write_only_below_s3_gets_the_literal_key(self):
         self.run_as("old", "put", "s3://old/k", "file")
+
         self.assertEqual(self.read("/s3://old/k"), "local")
 
     def test_a_failed_lookup_changes_nothing(self):
@@ -219,7 +247,10 @@ class S3Urls(ClusterTest):
         master = "127.0.0.1:%d" % server.server_port
 
         for line in "rm s3://b/k", "rm -r s3://b", "put file s3://b/k", "mv s3://b/k s3://b/l":
-            self.assertIn("503", self.run_as_root(*line.split(), "-m", master, exit_status=1).stderr)
+            failure = self.run_as_root(*line.split(), "-m", master, exit_status=1)
+            self.assertIn("503", failure.stderr)
+
         # The commands have sent only the lookups of the literal keys, and have not turned to the bucket.
         self.assertEqual({method for method, _ in requests}, {"GET"})
-        self.assertFalse([path for _, path in requests if path.startswith(quote("/b/"))])
+        for _, path in requests:
+            self.assertFalse(path.startswith(quote("/b/")), path)

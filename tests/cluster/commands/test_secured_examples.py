@@ -60,19 +60,29 @@ ENDLESS = {
 PRELUDE = 'umask 077; ssh() { shift; [ "$1" != larder ] || "$@"; }\n'
 
 
-def examples_of(name):
-    return re.findall(r"(?m)(?:^  [^#].*\n?)+", "\n".join(example_lines(["larder", name])))
+def examples_of(command):
+    """Returns the examples in a command's help. An example is a run of indented lines without a comment."""
+    text = "\n".join(example_lines(["larder", command]))
+    return re.findall(r"(?m)(?:^  [^#].*\n?)+", text)
 
 
 def look_up(table, example):
-    return next((script for pattern, script in table.items() if re.search(pattern, example)), None)
+    """Returns the script of the first pattern that matches the example, or None."""
+    for pattern, script in table.items():
+        if re.search(pattern, example):
+            return script
+    return None
 
 
 class Shell:
-    """Runs scripts on a machine. `names` maps the manual's hosts and paths to those of the test."""
+    """Runs scripts on a machine, in a directory with the files that the examples mention.
 
-    def __init__(self, machine, names, **variables):
-        self.machine, self.names = machine, names
+    `replacements` maps regular expressions, such as the manual's hosts and paths, to the text for this test.
+    """
+
+    def __init__(self, machine, replacements, **variables):
+        self.machine = machine
+        self.replacements = replacements
         self.env = {**os.environ, "PATH": f"{BIN}:{os.environ['PATH']}", "HOME": str(machine.top),
                     "RCLONE_CONFIG": str(machine / "rclone.conf"), "DISPLAY": "", "WAYLAND_DISPLAY": "",
                     **variables}
@@ -80,7 +90,7 @@ class Shell:
 
     @contextlib.contextmanager
     def start(self, script, log):
-        for pattern, replacement in self.names.items():
+        for pattern, replacement in self.replacements.items():
             script = re.sub(pattern, replacement, script)
         argv = [*self.machine.prefix, "bash", "-eo", "pipefail", "-c", PRELUDE + script]
         with open(self.machine / log, "w") as output:
@@ -130,18 +140,24 @@ class Examples(FailoverTest):
         else:
             shell.check(example)
 
-    def run_examples(self, shell, names, situation):
-        for example in (example for name in names for example in examples_of(name)):
-            if not re.search("|".join(LEFT_OUT.values()), example):
+    def run_examples(self, shell, command_names, situation):
+        for command in command_names:
+            for example in examples_of(command):
+                if any(re.search(pattern, example) for pattern in LEFT_OUT.values()):
+                    continue
                 with self.subTest(situation, example=example):
                     self.run_example(shell, example)
 
-    def root_shell(self, machine, names=None):
+    def root_shell(self, machine, replacements=None):
         """Returns a shell that finds the store through server.conf, as with the package."""
-        names = {**(names or {}), r"(?:store|vol)(\d):(?=\d)": r"10.9.0.\1:",
-                 "/etc/larder/|/mnt/": f"{machine.top}/", r"reload \d+": f"reload {machine.server.pid}"}
+        replacements = {
+            **(replacements or {}),
+            r"(?:store|vol)(\d):(?=\d)": r"10.9.0.\1:",  # For example, vol2:3001 becomes 10.9.0.2:3001.
+            "/etc/larder/|/mnt/": f"{machine.top}/",
+            r"reload \d+": f"reload {machine.server.pid}",
+        }
         (machine / "server.conf").write_text(f"dir = {machine.home}\n")
-        return Shell(machine, names, LARDER_CONFIG_DIR=str(machine.top))
+        return Shell(machine, replacements, LARDER_CONFIG_DIR=str(machine.top))
 
     def user_shell(self):
         """Returns a shell on a new machine, with the variables of larder(1)."""
@@ -155,43 +171,54 @@ class Examples(FailoverTest):
                      LARDER_TLS_CA=self.follower.settings["tls-ca"],
                      LARDER_ACCESS_KEY="user", LARDER_SECRET_KEY=user["secret_key"])
 
-    def test_as_root_on_a_follower(self):
-        second_site = {r"(?=larder offsite setup vault)": "LARDER_CONFIG_DIR=$PWD/site "}
-        # An offsite example that belongs on a second site gets its own configuration directory.
-        root = self.root_shell(self.follower, {**second_site, r"--at \S+": "--at now"})
-        name, secret = self.follower.account()
-        # The examples mention these files, and an rclone remote named "store".
-        root.check(f"""ln -s a data; cp a/security/ca.pem .; echo {name} {secret} >reader
-            rclone config create store s3 provider=Other endpoint={self.follower.settings["s3"]} \\
-                access_key_id={name} secret_access_key={secret}""")
+    def test_the_examples_work_as_root_on_a_follower(self):
+        root = self.root_shell(self.follower, {
+            # An offsite example that belongs on a second site gets its own configuration directory.
+            r"(?=larder offsite setup vault)": "LARDER_CONFIG_DIR=$PWD/site ",
+            r"--at \S+": "--at now",
+        })
 
-        others = [words[1] for words in commands() if words[1:] and words[1] not in (*DEPARTURES, "console")]
-        for command in dict.fromkeys(["bucket", *EVERYDAY, *others]):
-            self.run_examples(root, [command], "as root")
+        # The examples mention these files, and an rclone remote named "store".
+        access_key, secret_key = self.follower.account()
+        root.check("ln -s a data")
+        root.check("cp a/security/ca.pem .")
+        root.check(f"echo {access_key} {secret_key} >reader")
+        root.check(f"rclone config create store s3 provider=Other endpoint={self.follower.settings['s3']} "
+                   f"access_key_id={access_key} secret_access_key={secret_key}")
+
+        # The everyday commands run first, because they store what the other examples use.
+        names = ["bucket", *EVERYDAY]
+        for _program, *subcommands in commands():
+            if subcommands and subcommands[0] not in (*names, *DEPARTURES, "console"):
+                names.append(subcommands[0])
+        for name in names:
+            self.run_examples(root, [name], "as root")
             self.follower.catch_up()
 
         # The examples of `larder console` are for other machines.
         self.assertEqual(root.exit_status_of("larder console"), 1)
         self.assertIn("serves the console on that port already", root.read("log"))
 
-    def test_everyday_commands_of_a_user_and_with_a_machine_down(self):
+    def test_the_everyday_examples_work_for_a_user_and_with_a_machine_down(self):
         root = self.root_shell(self.follower)
         root.check("for name in docs archive bench; do larder bucket $name --create --versioning on; done")
         user = self.user_shell()
         user.check("openssl req -x509 -newkey ed25519 -nodes -subj /CN=console -keyout - >console.pem")
         self.run_examples(user, [*EVERYDAY, "console"], "as a user")
 
+        # The user's commands turn to the other masters in LARDER_MASTER.
         self.machines[0].stop(signal.SIGKILL)
         for machine in self.machines[1:]:
             self.assert_serves(machine)
         self.run_examples(user, [*EVERYDAY, "console"], "as a user, with the first machine down")
 
+        # Root's commands also reach the store from the machine whose server is down.
         stopped = self.root_shell(self.machines[0])
         self.run_examples(stopped, [*EVERYDAY, "key", "backup", "uploads"], "as root on that machine")
         # confirm-clock is about this machine's master, so it must not turn to another master.
         self.assertEqual(stopped.exit_status_of("larder confirm-clock"), 1)
 
-    def test_departures(self):
+    def test_the_examples_that_add_and_remove_volumes_work(self):
         """The fourth machine has three disks, and stands in for each machine that loses a disk."""
         fourth = self.host("store4")
         self.join(fourth, self.machines[0], "b", "c")

@@ -10,7 +10,7 @@ from harness import BIN, ClusterTest
 FILES = {"file": b"local", "empty": b"", "dir/inner": b"inner"}
 OBJECTS = {"/docs/a": b"stored", "/docs/sub/b": b"deeper"}
 # stat() reports a size for these files that is not the length of their content.
-PROC, SYS = Path("/proc/version"), Path("/sys/class/net/lo/address")
+WRONGLY_SIZED_FILES = [Path("/proc/version"), Path("/sys/class/net/lo/address")]
 
 
 class Row(NamedTuple):
@@ -27,7 +27,7 @@ class Row(NamedTuple):
 
 def refused(line, says, status=2):
     """Returns a row for a line that fails, and changes nothing."""
-    return Row(line, {}, says, status)
+    return Row(line, changes={}, says=says, status=status)
 
 
 class Spellings(ClusterTest):
@@ -37,8 +37,8 @@ class Spellings(ClusterTest):
     def objects(self):
         return {key: self.cluster.get(key).body for key in self.cluster.list()["keys"]}
 
-    def prepare(self):
-        """Resets the store, and returns a new home directory."""
+    def reset_store_and_make_home(self):
+        """Leaves exactly OBJECTS in the store, and returns a new directory with FILES."""
         found = self.objects()
         for key in found.keys() - OBJECTS.keys():
             self.soon(lambda key=key: self.cluster.delete(key), 204)
@@ -52,14 +52,15 @@ class Spellings(ClusterTest):
         return home
 
     def check_row(self, row):
-        home = self.prepare()
+        home = self.reset_store_and_make_home()
         variables = {"HOME": str(home), "LARDER_MASTER": self.cluster.url,
                      "PATH": f"{BIN}:{os.environ['PATH']}"}
         finished = run_command("bash", "-ec", row.line, cwd=home, variables=variables, exit_status=row.status)
 
         after = {key.replace(str(home), "/HOME"): content for key, content in self.objects().items()}
-        after |= {str(path.relative_to(home)): path.read_bytes() for path in home.rglob("*")
-                  if path.is_file() and not path.is_symlink()}
+        for path in home.rglob("*"):
+            if path.is_file() and not path.is_symlink():
+                after[str(path.relative_to(home))] = path.read_bytes()
         expected = {name: content for name, content in (FILES | OBJECTS | row.changes).items()
                     if content is not None}
         self.assertEqual(after, expected, finished.stderr)
@@ -73,7 +74,7 @@ class Spellings(ClusterTest):
             with self.subTest(row.line):
                 self.check_row(row)
 
-    def test_ordinary_destinations(self):
+    def test_ordinary_destinations_work_without_a_warning(self):
         self.check(
             Row("larder put docs/x file", {"/docs/x": b"local"}),
             Row("larder put file file", {"/file": b"local"}),
@@ -89,7 +90,7 @@ class Spellings(ClusterTest):
             Row("mkdir docs; larder mv docs/a docs/x", {"/docs/a": None, "/docs/x": b"stored"}),
             Row("larder cp -r docs/sub new", {"/new/b": b"deeper"}))
 
-    def test_destinations_that_are_refused(self):
+    def test_mistaken_destinations_are_refused_with_advice(self):
         self.check(
             refused("larder put backups/ file", "it is a folder"),
             refused("larder put backups%2F file", "it is a folder"),
@@ -114,23 +115,25 @@ class Spellings(ClusterTest):
             refused("larder cp file docs/", "'larder put'", status=1),
             refused("larder sync dir -", "--raw"))
 
-    def test_destinations_that_get_a_warning(self):
+    def test_doubtful_destinations_work_with_a_warning(self):
         self.check(
-            Row("larder mv docs/a ~/dir/", {"/docs/a": None, "/HOME/dir/a": b"stored"}, "command continues"),
+            Row("larder mv docs/a ~/dir/", {"/docs/a": None, "/HOME/dir/a": b"stored"},
+                says="command continues"),
             # The shell expands these patterns to "empty file", which put takes as KEY FILE.
-            Row("larder put [ef]*", {"/empty": b"local"}, "the other file's content"),
-            Row("larder put ./[ef]*", {"/./empty": b"local"}, "the other file's content"),
-            Row("larder cp docs/a dir/", {"/dir/a": b"stored"}, "'larder get'"),
-            Row("larder cp docs/a a.txt", {"/a.txt": b"stored"}, "'larder get'"),
-            Row("larder sync dir ~/copy", {"/HOME/copy/inner": b"inner"}, "'larder get'"),
-            Row("larder sync dir ''", {"/inner": b"inner"}, "top of the store"),
-            Row("larder put docs file", {"/docs": b"local"}, "beside the bucket"),
-            Row("larder put docs/sub file", {"/docs/sub": b"local"}, "beside the bucket or folder"),
-            Row("larder cp docs/a docs/sub", {"/docs/sub": b"stored"}, "beside the bucket or folder"),
-            Row("larder put docs/./x file", {"/docs/./x": b"local"}, "part of the key"),
-            Row("larder put cache/http://a/b file", {"/cache/http://a/b": b"local"}, "part of the key"),
-            Row("larder put https://a.example/ file", {"/https://a.example/": b"local"}, "part of the key"),
-            Row("larder put store1:3000/x file", {"/store1:3000/x": b"local"}, "--master"))
+            Row("larder put [ef]*", {"/empty": b"local"}, says="the other file's content"),
+            Row("larder put ./[ef]*", {"/./empty": b"local"}, says="the other file's content"),
+            Row("larder cp docs/a dir/", {"/dir/a": b"stored"}, says="'larder get'"),
+            Row("larder cp docs/a a.txt", {"/a.txt": b"stored"}, says="'larder get'"),
+            Row("larder sync dir ~/copy", {"/HOME/copy/inner": b"inner"}, says="'larder get'"),
+            Row("larder sync dir ''", {"/inner": b"inner"}, says="top of the store"),
+            Row("larder put docs file", {"/docs": b"local"}, says="beside the bucket"),
+            Row("larder put docs/sub file", {"/docs/sub": b"local"}, says="beside the bucket or folder"),
+            Row("larder cp docs/a docs/sub", {"/docs/sub": b"stored"}, says="beside the bucket or folder"),
+            Row("larder put docs/./x file", {"/docs/./x": b"local"}, says="part of the key"),
+            Row("larder put cache/http://a/b file", {"/cache/http://a/b": b"local"}, says="part of the key"),
+            Row("larder put https://a.example/ file", {"/https://a.example/": b"local"},
+                says="part of the key"),
+            Row("larder put store1:3000/x file", {"/store1:3000/x": b"local"}, says="--master"))
 
     def test_moves_to_a_folder_without_its_slash_lose_nothing(self):
         # The second mv would replace the object that the first has moved. It is refused if the destination is
@@ -138,47 +141,53 @@ class Spellings(ClusterTest):
         moves = "larder put docs/x file; for key in a x; do larder mv docs/$key %s; done"
         self.check(
             Row(moves % "docs/sub", {"/docs/a": None, "/docs/sub": b"stored", "/docs/x": b"local"},
-                "would be overwritten", status=1),
+                says="would be overwritten", status=1),
             Row(moves % "docs", {"/docs/a": None, "/docs": b"stored", "/docs/x": b"local"},
-                "would be overwritten", status=1),
+                says="would be overwritten", status=1),
             Row(moves % "docs/sub --raw", {"/docs/a": None, "/docs/sub": b"local"}),
             Row(moves % "docs/plain", {"/docs/a": None, "/docs/plain": b"local"}))
 
-    def test_a_pipeline_with_a_name_that_looks_encoded(self):
+    def test_a_pipeline_with_raw_deletes_the_key_that_looks_encoded(self):
         # The first key is /docs/x%41. Without --raw, rm would decode that, and delete /docs/xA.
-        twins = "larder put docs/x%2541 file; larder put docs/xA file; "
-        self.check(*(Row(f"{twins} larder {search} -0 | xargs -0r larder rm --raw", {"/docs/xA": b"local"},
-                         "needs --raw") for search in ("find docs/ --glob '*41'", "ls docs/x%")))
+        store_both = "larder put docs/x%2541 file; larder put docs/xA file"
+        for search in ("find docs/ --glob '*41'", "ls docs/x%"):
+            line = f"{store_both}; larder {search} -0 | xargs -0r larder rm --raw"
+            self.check(Row(line, {"/docs/xA": b"local"}, says="needs --raw"))
 
     def test_the_advice_to_add_raw_leads_to_the_same_key(self):
         self.check(
             Row("larder put s3://new/ file || larder put --raw /new/ file", {"/new/": b"local"},
-                "write /BUCKET/KEY"),
+                says="write /BUCKET/KEY"),
             Row("larder put s3://docs/./x file; larder put --raw /docs/./x file", {"/docs/./x": b"local"},
-                "write /BUCKET/KEY"),
+                says="write /BUCKET/KEY"),
             Row("larder put docs/./a%20b file; larder put --raw 'docs/./a b' file", {"/docs/./a b": b"local"},
-                "write the characters themselves"))
+                says="write the characters themselves"))
 
     def test_odd_keys_can_be_stored_read_moved_and_deleted(self):
-        self.check(*(Row(f"larder put --raw {key} file; larder get {key} out; larder mv {key} docs/x; "
-                         f"larder put --raw {key} file; larder rm {key}",
-                         {"out": b"local", "/docs/x": b"local"})
-                     for key in ("backups/", "http://store1/x", "/-", "a/../b")))
+        for key in ("backups/", "http://store1/x", "/-", "a/../b"):
+            script = f"""larder put --raw {key} file
+                         larder get {key} out
+                         larder mv {key} docs/x
+                         larder put --raw {key} file
+                         larder rm {key}"""
+            self.check(Row(script, {"out": b"local", "/docs/x": b"local"}))
 
     def test_an_empty_object_marks_a_folder(self):
-        self.check(*(Row("larder put " + arguments, {"/docs/new/": b""})
-                     for arguments in ("docs/new/", "docs/new/ empty", "s3://docs/new/ /dev/null",
-                                       "--raw docs/new/ /dev/null")))
+        self.check(
+            Row("larder put docs/new/", {"/docs/new/": b""}),
+            Row("larder put docs/new/ empty", {"/docs/new/": b""}),
+            Row("larder put s3://docs/new/ /dev/null", {"/docs/new/": b""}),
+            Row("larder put --raw docs/new/ /dev/null", {"/docs/new/": b""}))
 
     def test_a_folder_marker_replaces_no_data(self):
         self.check(Row("larder put new/; larder put new/", {"/new/": b""}),
                    Row("larder put old/; larder mv old/ new%2F", {"/new/": b""}),
                    Row("larder put --raw new/ <file; larder put --raw new/", {"/new/": b"local"},
-                       "did not replace", status=1),
+                       says="did not replace", status=1),
                    Row("larder put --raw new/ file; false | larder put new/", {"/new/": b"local"},
-                       "did not replace", status=1))
+                       says="did not replace", status=1))
 
-    def test_sources(self):
+    def test_pipes_links_and_sparse_files_are_valid_sources(self):
         self.check(
             Row("cat file | larder put docs/x /dev/stdin", {"/docs/x": b"local"}),
             Row("larder put docs/x <(cat file)", {"/docs/x": b"local"}),
@@ -186,8 +195,12 @@ class Spellings(ClusterTest):
             Row("mkfifo pipe; cat file >pipe & larder put docs/x pipe", {"/docs/x": b"local"}),
             Row("ln -s file link; larder put link docs/", {"/docs/link": b"local"}),
             Row("ln -s dir link; larder sync link docs", {"/docs/inner": b"inner"}),
-            Row("ln -s inner dir/link; larder sync dir docs", {"/docs/inner": b"inner"}, "skipped dir/link"),
-            Row("truncate -s 9 holes; larder put holes docs/", {"holes": bytes(9), "/docs/holes": bytes(9)}),
+            Row("ln -s inner dir/link; larder sync dir docs", {"/docs/inner": b"inner"},
+                says="skipped dir/link"),
+            Row("truncate -s 9 holes; larder put holes docs/", {"holes": bytes(9), "/docs/holes": bytes(9)}))
+
+    def test_unsuitable_sources_are_refused(self):
+        self.check(
             refused("larder put <(cat file) docs/", "a pipe or a device", status=1),
             refused("larder put docs/a empty", "it is empty", status=1),
             refused("larder put docs/a /dev/null", "empty", status=1),
@@ -195,22 +208,29 @@ class Spellings(ClusterTest):
             refused("larder put docs/x dir", "put -r", status=1),
             refused("larder sync file docs/", "Not a directory", status=1))
 
-    def test_files_that_report_a_wrong_size(self):
-        for path in filter(Path.exists, (PROC, SYS)):
+    def test_files_that_report_a_wrong_size_are_stored_completely(self):
+        for path in filter(Path.exists, WRONGLY_SIZED_FILES):
             self.check(Row(f"larder put docs/x {path}", {"/docs/x": path.read_bytes()}),
                        Row(f"larder put {path} docs/", {"/docs/" + path.name: path.read_bytes()}))
 
-    def test_local_destinations(self):
+    def test_get_writes_to_directories_links_and_devices(self):
         self.check(
             Row("larder get docs/a .", {"a": b"stored"}),
             Row("larder get s3://docs/a ~/dir/", {"dir/a": b"stored"}),
             Row("ln -s file link; larder get docs/a link", {"file": b"stored"}),
             Row("larder get docs/a /dev/null", {}),
             Row("larder get docs/a /dev/stdout | cat >out", {"out": b"stored"}),
-            Row("larder get -r docs/sub new/dir/", {"new/dir/b": b"deeper"}),
+            Row("larder get -r docs/sub new/dir/", {"new/dir/b": b"deeper"}))
+
+    def test_get_without_r_neither_creates_a_directory_nor_reads_a_folder(self):
+        self.check(
             refused("larder get docs/a new/", "no local directory", status=1),
             refused("larder get docs/sub dir", "needs -r", status=1))
 
     def test_a_file_that_the_shell_has_opened_is_not_replaced(self):
-        self.check(*(Row(f"{{ larder get docs/a {name}; echo; }} >>file 3>&1", {"file": b"localstored\n"})
-                     for name in ("-", "/dev/stdout", "/dev/fd/3")))
+        # The file has its old content, then the object, and then the line break from echo.
+        appended = {"file": b"localstored\n"}
+        self.check(
+            Row("{ larder get docs/a -; echo; } >>file 3>&1", appended),
+            Row("{ larder get docs/a /dev/stdout; echo; } >>file 3>&1", appended),
+            Row("{ larder get docs/a /dev/fd/3; echo; } >>file 3>&1", appended))

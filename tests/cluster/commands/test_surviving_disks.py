@@ -25,7 +25,8 @@ class SurvivingDisks(ServerTest):
         self.store = self.local_machine()
         self.store.start("a", "b", "--tls", "--credentials", file_with("admin password admin\n"))
         self.top = self.store.root / "copies"
-        self.first, self.second = self.top / "a", self.top / "b"
+        self.first = self.top / "a"
+        self.second = self.top / "b"
         copies = [self.store / "b" / name
                   for name in ("client.conf", "security-copy/secret", "security-copy/ca.pem")]
         wait_for("the second disk has its copies", lambda: all(path.exists() for path in copies))
@@ -75,14 +76,18 @@ class SurvivingDisks(ServerTest):
                                  run_larder("--store", self.second, "status", exit_status=ANY)):
                     self.assertIn("VOLUME", finished.stdout, finished)
 
-        # The last fault is still in place. Without server.conf, the command knows of no other disk.
+    def test_without_server_conf_the_command_advises_another_disk(self):
+        self.break_security_files()
+
         refusal = run_larder("--store", self.first, "status", exit_status=FAILURE)
+
         self.assertRegex(refusal.stderr,
                          re.escape("ca.pem could not be read (Input/output error)") + ".*another disk")
 
-        # A store of many machines lists more masters than --master accepts.
-        refusing = f"https://127.0.0.1:{free_port()}"
-        self.copy_disks(",".join([refusing, self.store.url] + [refusing] * 20))
+    def test_client_conf_may_list_more_masters_than_the_option_accepts(self):
+        refusing = f"https://127.0.0.1:{free_port()}"  # Nothing listens there.
+        self.copy_disks(masters=",".join([refusing, self.store.url] + [refusing] * 20))
+
         wait_for("the store is ready",
                  lambda: self.run_packaged("put", "k", data="v", exit_status=ANY).exit_status == 0, every=0.1)
         for command in (["get", "k"], ["ls"], ["stat", "k"], ["du"], ["status", "--json"], ["rm", "k"]):

@@ -19,7 +19,7 @@ def deadline(seconds=20):
 
 
 class MasterTest(ClusterTest):
-    def new_frozen(self, cluster):
+    def start_frozen_master(self, cluster):
         """Starts another master, and pauses it."""
         port = free_port()
         argv = server_command("larder-master", "--port", str(port), "--db", cluster.path("frozen"))
@@ -29,19 +29,31 @@ class MasterTest(ClusterTest):
         server.pause()
         return server
 
-    def test_the_next_master_is_asked(self):
+    def assert_commands_work(self, cluster, key, masters):
+        for command in ["put", key, "-"], ["get", key], ["status"], ["backup", cluster.path("backup")]:
+            finished = cluster.run_larder(*command, "-m", masters, data=b"value", timeout=deadline())
+            self.assertEqual(finished.stderr, "", command)
+
+    def test_a_frozen_master_is_skipped(self):
         cluster = self.new_cluster(volumes=1)
-        frozen = self.new_frozen(cluster)
-        dead = "127.0.0.1:%d" % free_port()
+        frozen = self.start_frozen_master(cluster)
 
-        for key, first in (("/frozen", frozen.url), ("/dead", dead)):
-            masters = first + "," + cluster.url
-            for command in ["put", key, "-"], ["get", key], ["status"], ["backup", cluster.path("backup")]:
-                finished = cluster.run_larder(*command, "-m", masters, data=b"value", timeout=deadline())
-                self.assertEqual(finished.stderr, "", command)
+        self.assert_commands_work(cluster, "/frozen", masters=f"{frozen.url},{cluster.url}")
 
-        refusal = cluster.run_larder("status", "-m", frozen.url + "," + dead, timeout=deadline(),
+    def test_a_dead_master_is_skipped(self):
+        cluster = self.new_cluster(volumes=1)
+        dead = f"127.0.0.1:{free_port()}"
+
+        self.assert_commands_work(cluster, "/dead", masters=f"{dead},{cluster.url}")
+
+    def test_the_command_fails_with_advice_if_no_master_responds(self):
+        cluster = self.new_cluster(volumes=1)
+        frozen = self.start_frozen_master(cluster)
+        dead = f"127.0.0.1:{free_port()}"
+
+        refusal = cluster.run_larder("status", "-m", f"{frozen.url},{dead}", timeout=deadline(),
                                      exit_status=1)
+
         self.assertIn(f"{frozen.url}: no response in time", refusal.stderr)
         self.assertIn("-m URL", refusal.stderr)
 
@@ -55,7 +67,7 @@ class MasterTest(ClusterTest):
 
         self.assertEqual(cluster.run_larder("ls", "-m", cluster.url, timeout=deadline()).stderr, "")
 
-    def test_a_signal_ends_the_tool(self):
+    def test_a_signal_ends_the_command(self):
         """The signal arrives while the command is waiting for an object."""
         cluster = self.new_cluster(volumes=1, master_options=["--voltimeout", "10m"])  # The volume stays up.
         self.expect(cluster.put("/k", b"v" * 100), 201)
@@ -78,15 +90,17 @@ class MasterTest(ClusterTest):
             self.assertIn(b"interrupted", process.stderr.read())
             self.assertEqual(partial_files(), [])
 
-    def test_a_signal_ends_the_tool_while_its_output_pipe_is_full(self):
+    def test_a_signal_ends_the_command_while_its_output_pipe_is_full(self):
         cluster = self.new_cluster(volumes=1)
         self.expect(cluster.put("/k", bytes(5 << 20)), 201)
         with subprocess.Popen([BIN + "/larder", "get", "-m", cluster.url, "/k"], stdout=subprocess.PIPE,
                               stderr=subprocess.PIPE) as process:
             def is_blocked():
                 with open("/proc/%d/stat" % process.pid) as file:
-                    is_asleep = file.read().rpartition(")")[2].split()[0] == "S"
-                return is_asleep and select.select([process.stdout], [], [], 0)[0]
+                    state = file.read().rpartition(")")[2].split()[0]  # It follows "PID (NAME)".
+                has_output, _, _ = select.select([process.stdout], [], [], 0)
+                return state == "S" and has_output  # "S" means that the process sleeps.
+
             wait_for("the pipe is full", is_blocked, every=0.1)
             process.send_signal(signal.SIGINT)
             self.assertEqual(process.wait(deadline()), 1)
@@ -98,11 +112,14 @@ class WriterTest(MastersTest):
     def test_commands_outlast_a_frozen_leader(self):
         """A command that followers redirect to the frozen leader waits only until there is a new leader."""
         cluster = self.new_masters(master_options=["--overwrite"])
-        leader, others = cluster.writer(), cluster.followers()
+        leader = cluster.writer()
+        followers = cluster.followers()
         leader.pause()
         self.addCleanup(leader.resume)
 
-        for key, masters in (("/one", others[0].url), ("/two", leader.url + "," + others[1].url)):
+        # The commands know only a follower at first, and then the frozen leader and a follower.
+        masters_for_key = {"/one": followers[0].url, "/two": f"{leader.url},{followers[1].url}"}
+        for key, masters in masters_for_key.items():
             upload = cluster.run_larder("put", "-m", masters, key, "-", data=b"value", timeout=deadline(60))
             self.assertEqual(upload.stderr, "")
             removal = cluster.run_larder("rm", "-m", masters, key, timeout=deadline(60))

@@ -18,7 +18,8 @@ class WatchFailover(ClusterTest):
 
         # The follower restarts with an address for etcd at which nothing listens.
         cut_off.stop()
-        cut_off.argv[cut_off.argv.index("--cluster") + 1] = f"http://127.0.0.1:{free_port()}"
+        etcd_position = cut_off.argv.index("--cluster") + 1
+        cut_off.argv[etcd_position] = f"http://127.0.0.1:{free_port()}"
         with racing():  # This master can never catch up.
             cut_off.start()
 
@@ -29,6 +30,7 @@ class WatchFailover(ClusterTest):
                                        "/photos/")
             self.assertIn("put /photos/cat ", watch.stdout, watch)
             return "waiting to watch" in watch.stderr
+
         wait_for("the first master refuses the watch", was_refused)
 
 
