@@ -19,42 +19,57 @@ class Plain(ClientTest):
     def s3cmd(self, *args, **options):
         return self.run_client("s3cmd", *args, **options)
 
-    def test_sync_move_and_remove(self):
-        files = sample_files(11 * MIB)
+    def test_files_are_synced_moved_and_removed(self):
+        files = sample_files(largest=11 * MIB)
         self.write_files("up", files)
 
-        # A second sync finds nothing to upload.
         self.s3cmd("sync", "up/", self.uri)
         self.expect_stored(files)
-        self.assertNotIn("upload:", self.s3cmd("sync", "up/", self.uri).stdout)
 
-        # Moving, editing metadata, showing details and presigning work.
+        # A second sync finds nothing to upload.
+        second_sync = self.s3cmd("sync", "up/", self.uri)
+        self.assertNotIn("upload:", second_sync.stdout)
+
+        # A moved object can be read through a presigned URL. This sample file contains its original name.
         self.s3cmd("mv", self.uri + "/a blank", self.uri + "/a new+name")
         files["a new+name"] = files.pop("a blank")
-        self.s3cmd("modify", "--add-header=x-amz-meta-colour:red", self.uri + "/case")
-        self.assertIn("x-amz-meta-colour: red", self.s3cmd("info", self.uri + "/case").stdout)
-        self.assertIn("us-east-1", self.s3cmd("info", self.uri).stdout)
-        self.assertEqual(self.curl_url(self.s3cmd("signurl", self.uri + "/a new+name", "+600").stdout).body,
-                         b"a blank")
+        url = self.s3cmd("signurl", self.uri + "/a new+name", "+600").stdout
+        self.assertEqual(self.curl_url(url).body, b"a blank")
 
-        # The files are intact after a download, and the bucket can be removed.
+        # `info` shows an object's edited metadata, and the bucket's region.
+        self.s3cmd("modify", "--add-header=x-amz-meta-colour:red", self.uri + "/case")
+        object_info = self.s3cmd("info", self.uri + "/case")
+        self.assertIn("x-amz-meta-colour: red", object_info.stdout)
+        bucket_info = self.s3cmd("info", self.uri)
+        self.assertIn("us-east-1", bucket_info.stdout)
+
+        # The files are intact after a download.
         self.s3cmd("sync", self.uri, "down/")
         self.expect_files("down", files)
+
         self.s3cmd("rb", "--recursive", "--force", self.uri)
         self.assertNotIn(self.bucket, self.s3cmd("ls").stdout)
 
-    def test_killed_upload_is_continued(self):
-        files, uri = {"key": random_bytes(11 * MIB)}, self.uri + "/key"
-        upload = self.start_with_input("s3cmd", "put", "-", uri, data=files["key"][:6 * MIB])
-        begun = wait_for("the upload has begun",
-                         lambda: re.search(r"/key\t(\S+)", self.s3cmd("multipart", self.uri).stdout))
-        wait_for("a part is there", lambda: str(5 * MIB) in self.s3cmd("listmp", uri, begun[1]).stdout)
+    def unfinished_uploads(self):
+        """Returns s3cmd's table, in which a tab separates each URI from its upload ID."""
+        return self.s3cmd("multipart", self.uri).stdout
+
+    def test_a_killed_upload_is_continued(self):
+        content = random_bytes(11 * MIB)
+        uri = self.uri + "/key"
+
+        # s3cmd gets enough input for one part of 5 MiB, and then waits for more.
+        upload = self.start_with_input("s3cmd", "put", "-", uri, data=content[:6 * MIB])
+        row = wait_for("the upload has begun", lambda: re.search(r"/key\t(\S+)", self.unfinished_uploads()))
+        upload_id = row[1]
+        wait_for("a part is stored", lambda: str(5 * MIB) in self.s3cmd("listmp", uri, upload_id).stdout)
         upload.kill()
 
-        self.write_files(".", files)
+        self.write_files(".", {"key": content})
         self.s3cmd("put", "--continue-put", "key", uri)
-        self.expect_stored(files)
-        self.assertNotIn(uri, self.s3cmd("multipart", self.uri).stdout)
+
+        self.expect_stored({"key": content})
+        self.assertNotIn(uri, self.unfinished_uploads())
 
 
 class Tls(Plain):
