@@ -4,9 +4,9 @@ Tags stand in for all settings, because they share the mechanism. A bucket's set
 object on the volumes. If the keys are divided among shards, one shard owns that object, and every shard's
 index has a copy.
 
-enter(MASTER) makes `self.s3` a client of that master, and creates a new `self.bucket`. spoil(PATH, HIDDEN)
-moves a file to HIDDEN, and leaves nonsense in its place. Within racing(), the harness does not wait for the
-store to settle.
+start_s3_store() and use_new_bucket() point the S3 client `self.s3` at a master, and create `self.bucket`,
+which is a path. The client's keywords become query parameters, so tagging="" sends ?tagging. Within racing(),
+the harness does not wait for the store to settle.
 """
 import hashlib
 import json
@@ -26,239 +26,311 @@ from waiting import wait_for, wait_for_log
 
 # This prefix and "/BUCKET" form the key of the object that has the bucket's settings.
 SETTINGS_PREFIX = "/admin/s3/c"
+# The first master of a store is shard 1, and the master that joins it is shard 2.
+SHARD_NUMBERS = [1, 2]
 
 
 def tag_elements(tags):
-    return "".join("<Tag><Key>%s</Key><Value>%s</Value></Tag>" % pair for pair in tags.items())
+    return "".join(f"<Tag><Key>{key}</Key><Value>{value}</Value></Tag>" for key, value in tags.items())
 
 
 def tagging(tags):
-    return ("<Tagging><TagSet>%s</TagSet></Tagging>" % tag_elements(tags)).encode()
+    """Returns the body of PutBucketTagging."""
+    return f"<Tagging><TagSet>{tag_elements(tags)}</TagSet></Tagging>".encode()
+
+
+def initial_tags(tags):
+    """Returns the body of a CreateBucket with these tags."""
+    elements = tag_elements(tags)
+    return f"<CreateBucketConfiguration><Tags>{elements}</Tags></CreateBucketConfiguration>".encode()
 
 
 class SettingsTest(S3Test):
-    def set_tags(self, tags, s3=None, bucket=None):
-        self.expect((s3 or self.s3).put(bucket or self.bucket, tagging(tags), tagging=""), 204)
+    """The helpers use `self.s3` and `self.bucket`, unless they get another client or bucket."""
 
-    def tags(self, s3=None, bucket=None):
-        """Returns the bucket's tags, or the status of a failed request."""
-        response = (s3 or self.s3).get(bucket or self.bucket, tagging="")
-        if response.status != 200:
-            return response.status
+    def put_tags(self, tags, s3=None, bucket=None):
+        return (s3 or self.s3).put(bucket or self.bucket, tagging(tags), tagging="")
+
+    def get_tags(self, s3=None, bucket=None):
+        return (s3 or self.s3).get(bucket or self.bucket, tagging="")
+
+    def set_tags(self, tags, s3=None, bucket=None):
+        self.expect(self.put_tags(tags, s3, bucket), 204)
+
+    def tags_in(self, response):
+        self.ok(response)
         return dict(zip(texts(response, "TagSet/Tag/Key"), texts(response, "TagSet/Tag/Value")))
 
-    def wait_for_tags(self, expected, s3=None, bucket=None):
-        """Until the settings are known, the master must refuse the request and not show others."""
-        def known():
-            tags = self.tags(s3, bucket)
-            return tags != 503 and [tags]  # The list makes empty tags count as a result.
+    def assert_tags(self, expected, s3=None, bucket=None):
+        self.assertEqual(self.tags_in(self.get_tags(s3, bucket)), expected)
 
-        self.assertEqual(wait_for("the settings are known", known), [expected])
+    def wait_for_tags(self, expected, s3=None, bucket=None):
+        """Until the master knows the settings, it must respond with 503, and never with other tags."""
+        responses = []
+
+        def is_served():
+            responses.append(self.get_tags(s3, bucket))
+            return responses[-1].status != 503
+
+        wait_for("the settings are known", is_served)
+        self.assertEqual(self.tags_in(responses[-1]), expected)
 
 
 class OneMaster(SettingsTest):
-    SHARED = True
+    SHARED = True  # The tests share a store, and each has a new bucket.
 
-    def test_documents(self):
-        self.assertEqual(self.tags(), 404)
+    def settings_url(self):
+        """Shards send changes to this internal route, as JSON with the new document of each setting."""
+        return self.cluster.master.url + "/admin/settings" + self.bucket
 
-        # A document may be encoded in UTF-16.
-        body = '<?xml version="1.0" encoding="UTF-16"?>\r\n' + tagging({"größe": "1"}).decode()
-        self.expect(self.s3.put(self.bucket, body.encode("utf-16"), tagging=""), 204)
+    def enable_versioning_through_the_internal_route(self):
+        enabled = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+        self.expect(fetch("PUT", self.settings_url(), json.dumps({"versioning": enabled}).encode()), 204)
 
-        # An invalid document is refused and changes nothing.
-        wrong_md5 = {"Content-MD5": b64(hashlib.md5(b"other").digest())}
-        invalid = [(b"", None, "MalformedXML"),
-                   (b"<Tagging>", None, "MalformedXML"),
-                   (b"<Other/>", None, "MalformedXML"),
-                   (b"<Tagging/>", None, "MalformedXML"),
-                   # A tag's key has 1 to 128 characters and must be unique, and a set has at most 50 tags.
-                   (tagging({"": "v"}), None, "InvalidTag"),
-                   (tagging({"k" * 129: ""}), None, "InvalidTag"),
-                   (tagging(dict.fromkeys(range(51), "v")), None, "InvalidTag"),
-                   (tagging({"a": "1", "b": "2"}).replace(b">b<", b">a<"), None, "InvalidTag"),
-                   # The document may have at most 128 KiB.
-                   (tagging({"a": "1"}) + b" " * 131072, None, "MaxMessageLengthExceeded"),
-                   (tagging({"a": "1"}), wrong_md5, "BadDigest"),
-                   (tagging({"a": "1"}), {"Content-MD5": "zz"}, "InvalidDigest"),
-                   (tagging({"a": "1"}), {"x-amz-checksum-crc32": "AAAAAA=="}, "BadDigest")]
-        for body, headers, code in invalid:
-            self.assert_s3_error(self.s3.put(self.bucket, body, headers, tagging=""), 400, code)
-        self.assertEqual(self.tags(), {"größe": "1"})
+    def test_a_new_bucket_has_no_tags(self):
+        self.expect(self.get_tags(), 404)
 
-        self.assert_s3_error(self.s3.put(self.bucket + "x", tagging({}), tagging=""), 404, "NoSuchBucket")
+    def test_a_document_may_be_encoded_in_utf_16(self):
+        document = '<?xml version="1.0" encoding="UTF-16"?>\r\n' + tagging({"größe": "1"}).decode()
 
-    def test_largest_tag_set(self):
-        tags = {"%02d" % number + "字" * 126: "字" * 256 for number in range(50)}
+        self.expect(self.s3.put(self.bucket, document.encode("utf-16"), tagging=""), 204)
+
+        self.assert_tags({"größe": "1"})
+
+    def test_an_invalid_document_is_refused_and_changes_nothing(self):
+        self.set_tags({"größe": "1"})
+        repeated_key = tagging({"a": "1", "b": "2"}).replace(b">b<", b">a<")
+        cases = {"an empty body": (b"", "MalformedXML"),
+                 "an unclosed element": (b"<Tagging>", "MalformedXML"),
+                 "another root element": (b"<Other/>", "MalformedXML"),
+                 "no TagSet": (b"<Tagging/>", "MalformedXML"),
+                 "an empty key": (tagging({"": "v"}), "InvalidTag"),
+                 "a key of over 128 characters": (tagging({"k" * 129: ""}), "InvalidTag"),
+                 "over 50 tags": (tagging(dict.fromkeys(range(51), "v")), "InvalidTag"),
+                 "a repeated key": (repeated_key, "InvalidTag"),
+                 "over 128 KiB": (tagging({"a": "1"}) + b" " * 128 * 1024, "MaxMessageLengthExceeded")}
+
+        for name, (body, code) in cases.items():
+            with self.subTest(name):
+                self.assert_s3_error(self.s3.put(self.bucket, body, tagging=""), 400, code)
+
+        self.assert_tags({"größe": "1"})
+
+    def test_a_document_with_a_bad_checksum_is_refused_and_changes_nothing(self):
+        self.set_tags({"größe": "1"})
+        cases = {"a wrong MD5": ({"Content-MD5": b64(hashlib.md5(b"other").digest())}, "BadDigest"),
+                 "a malformed MD5": ({"Content-MD5": "zz"}, "InvalidDigest"),
+                 "a wrong CRC-32": ({"x-amz-checksum-crc32": "AAAAAA=="}, "BadDigest")}
+
+        for name, (headers, code) in cases.items():
+            with self.subTest(name):
+                response = self.s3.put(self.bucket, tagging({"a": "1"}), headers, tagging="")
+                self.assert_s3_error(response, 400, code)
+
+        self.assert_tags({"größe": "1"})
+
+    def test_a_missing_bucket_gets_no_tags(self):
+        self.assert_s3_error(self.put_tags({}, bucket=self.bucket + "x"), 404, "NoSuchBucket")
+
+    def test_the_largest_tag_set_is_stored(self):
+        """The limits are 50 tags, with 128 characters in a key and 256 in a value."""
+        tags = {f"{number:02}".ljust(128, "字"): "字" * 256 for number in range(50)}
+
         self.set_tags(tags)
-        self.assertEqual(self.tags(), tags)
 
-    def test_settings_begin_and_end_with_the_bucket(self):
-        # Creating a bucket again keeps its settings, and cannot replace them.
+        self.assert_tags(tags)
+
+    def test_creating_a_bucket_again_keeps_its_settings_and_cannot_replace_them(self):
         self.set_tags({"a": "1"})
-        self.ok(self.s3.put(self.bucket, b""))
-        self.assertEqual(self.tags(), {"a": "1"})
-        body = b"<CreateBucketConfiguration><Tags>%s</Tags></CreateBucketConfiguration>"
-        initial = body % tag_elements({"b": "2"}).encode()
-        self.assert_s3_error(self.s3.put(self.bucket, initial), 409, "BucketAlreadyOwnedByYou")
 
-        # A new bucket does not inherit the settings of a deleted bucket.
+        self.ok(self.s3.put(self.bucket, b""))
+        self.assert_tags({"a": "1"})
+
+        response = self.s3.put(self.bucket, initial_tags({"b": "2"}))
+        self.assert_s3_error(response, 409, "BucketAlreadyOwnedByYou")
+
+    def test_a_new_bucket_does_not_inherit_the_settings_of_a_deleted_bucket(self):
+        self.set_tags({"a": "1"})
+
         self.expect(self.s3.delete(self.bucket), 204)
         self.ok(self.s3.put(self.bucket, b""))
-        self.assertEqual(self.tags(), 404)
 
-        # Invalid initial tags create no bucket, and a request with valid ones can be repeated.
+        self.expect(self.get_tags(), 404)
+
+    def test_invalid_initial_tags_create_no_bucket(self):
         self.expect(self.s3.delete(self.bucket), 204)
-        self.assert_s3_error(self.s3.put(self.bucket, body % tag_elements({"": "2"}).encode()), 400, "InvalidTag")
+
+        self.assert_s3_error(self.s3.put(self.bucket, initial_tags({"": "2"})), 400, "InvalidTag")
+
         self.expect(self.s3.head(self.bucket), 404)
-        for _ in range(2):
-            self.ok(self.s3.put(self.bucket, initial))
-        self.assertEqual(self.tags(), {"b": "2"})
+
+    def test_a_creation_with_initial_tags_can_be_repeated(self):
+        self.set_tags({"a": "1"})
+        self.expect(self.s3.delete(self.bucket), 204)
+
+        self.ok(self.s3.put(self.bucket, initial_tags({"b": "2"})))
+        self.ok(self.s3.put(self.bucket, initial_tags({"b": "2"})))
+
+        self.assert_tags({"b": "2"})
 
     def test_concurrent_changes_keep_other_settings(self):
-        enabled = "<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
-        # Shards send changes to this internal route, as JSON with the new document of each setting.
-        url = self.cluster.master.url + "/admin/settings" + self.bucket
-        with ThreadPoolExecutor(8) as pool:
+        with ThreadPoolExecutor(max_workers=8) as pool:
             changes = [pool.submit(self.set_tags, {"n": str(number)}) for number in range(16)]
-            self.expect(fetch("PUT", url, json.dumps({"versioning": enabled}).encode()), 204)
+            self.enable_versioning_through_the_internal_route()
             for change in changes:
                 change.result()
-        self.assertEqual(texts(self.s3.get(self.bucket, versioning=""), "Status"), ["Enabled"])
-        self.assertEqual(list(self.tags()), ["n"])
 
-        # The route refuses invalid JSON, an unknown setting, and the removal of versioning.
-        for body in (b"{", b'{"unknown":"x"}', b'{"versioning":""}'):
-            self.expect(fetch("PUT", url, body), 400)
+        self.assertEqual(texts(self.s3.get(self.bucket, versioning=""), "Status"), ["Enabled"])
+        self.assertEqual(list(self.tags_in(self.get_tags())), ["n"])
+
+    def test_the_internal_route_refuses_invalid_changes(self):
+        self.enable_versioning_through_the_internal_route()
+        cases = {"invalid JSON": b"{",
+                 "an unknown setting": b'{"unknown":"x"}',
+                 "the removal of versioning": b'{"versioning":""}'}
+
+        for name, body in cases.items():
+            with self.subTest(name):
+                self.expect(fetch("PUT", self.settings_url(), body), 400)
 
 
 class Recovery(SettingsTest, BackupTest):
-    def test_rebuild(self):
+    def test_after_a_rebuild_a_bucket_is_unavailable_until_its_settings_are_read_or_given_up(self):
         cluster = self.start_s3_store(volumes=2)
         self.set_tags({"a": "old"})
         self.set_tags({"a": "new"})
-        lost = self.bucket + "-lost"
-        self.ok(self.s3.put(lost, b""))
-        self.set_tags({"b": "1"}, bucket=lost)
+        lost_bucket = self.bucket + "-lost"
+        self.ok(self.s3.put(lost_bucket, b""))
+        self.set_tags({"b": "1"}, bucket=lost_bucket)
         cluster.settle()
 
-        # The rebuild reports the settings that it cannot read.
+        # The index is lost, and the settings of both buckets are corrupt. The prefix matches both names.
         cluster.master.stop()
         shutil.rmtree(cluster.path("index"))
-        stored = {}
-        # This prefix matches the settings of both buckets.
-        for path in files_of(cluster, SETTINGS_PREFIX + self.bucket):
-            stored[path] = replace_with_garbage(path, cluster.path("hidden%d" % len(stored)))
-        self.assertTrue(stored)
+        originals = {}
+        for number, path in enumerate(files_of(cluster, SETTINGS_PREFIX + self.bucket)):
+            originals[path] = cluster.path(f"hidden{number}")
+            replace_with_garbage(path, hidden=originals[path])
+        self.assertTrue(originals)
+
+        # The rebuild reports the settings that it cannot read.
         rebuild = cluster.run_larder("rebuild", "--db", cluster.path("index"), "--replicas", "2",
                                      "--subvolumes", "2", "--volumes", ",".join(cluster.names()),
                                      exit_status=1)
-        self.assertIn(f"/admin/s3/c{lost}: the bucket's settings cannot be read", rebuild.stdout)
+        self.assertIn(f"{SETTINGS_PREFIX}{lost_bucket}: the bucket's settings cannot be read", rebuild.stdout)
 
         # A bucket whose settings are unreadable responds with 503, but other buckets work.
-        for path in stored:
+        for path in originals:
             os.remove(path)
         with racing():  # Requests must be refused from the first moment.
             cluster.start_master()
-        self.assertEqual(self.tags(), 503)
+        self.expect(self.get_tags(), 503)
         self.assert_s3_error(self.s3.put(self.bucket + "/k", b"v"), 503, "ServiceUnavailable")
         self.ok(self.s3.put(self.bucket + "-other", b""))
-        self.assertEqual(self.tags(bucket=lost), 503)
+        self.expect(self.get_tags(bucket=lost_bucket), 503)
 
         # An administrator can give up the lost settings.
-        self.expect(fetch("DELETE", cluster.master.url + "/admin/stored/admin/s3/c" + lost), 200)
-        self.assertEqual(self.tags(bucket=lost), 404)
+        self.expect(fetch("DELETE", f"{cluster.master.url}/admin/stored{SETTINGS_PREFIX}{lost_bucket}"), 200)
+        self.expect(self.get_tags(bucket=lost_bucket), 404)
 
         # When the files return, the newest settings apply and can be changed.
-        for path, hidden in stored.items():
-            shutil.move(hidden, path)
+        for path, original in originals.items():
+            shutil.move(original, path)
         self.wait_for_tags({"a": "new"})
         self.set_tags({"a": "newer"})
 
-    def test_restore(self):
+    def test_after_a_restore_the_repair_finds_the_settings_that_are_newer_than_the_backup(self):
         cluster = self.start_s3_store(volumes=2)
-        later = self.bucket + "-later"
         self.set_tags({"a": "old"})
         backup, _ = self.backup(cluster)
-        self.set_tags({"a": "new"})
-        self.ok(self.s3.put(later, b""))
-        self.set_tags({"b": "1"}, bucket=later)
 
-        # The restored index refuses changes until the repair has found the newer settings.
+        self.set_tags({"a": "new"})
+        later_bucket = self.bucket + "-later"
+        self.ok(self.s3.put(later_bucket, b""))
+        self.set_tags({"b": "1"}, bucket=later_bucket)
+
+        # The restored index refuses changes until the repair has run.
         self.lose_index(cluster)
         self.start_restored(cluster, backup)
-        self.assert_s3_error(self.s3.put(self.bucket, tagging({"a": "x"}), tagging=""), 503, "ServiceUnavailable")
+        self.assert_s3_error(self.put_tags({"a": "x"}), 503, "ServiceUnavailable")
+
         self.repair(cluster)
         self.wait_for_tags({"a": "new"})
-        self.wait_for_tags({"b": "1"}, bucket=later)
+        self.wait_for_tags({"b": "1"}, bucket=later_bucket)
 
 
 class Sharded(SettingsTest, ShardsTest):
-    def join(self, store):
+    def add_shard(self, store):
         return store.join(["--s3", str(free_port())])
 
-    def lose_and_rebuild(self, store, shard, other, **options):
-        """Kills `shard`, deletes its index, and rebuilds that with the help of the running shard `other`."""
+    def lose_and_rebuild(self, store, shard, running_shard, **options):
+        """Kills `shard`, deletes its index, and rebuilds that with the help of `running_shard`."""
         store.lose_index(shard)
-        return store.run_larder("rebuild", "--db", shard.option("--db"), "--join", other.url, master=False,
-                                **options)
+        store.run_larder("rebuild", "--db", shard.option("--db"), "--join", running_shard.url, master=False,
+                         **options)
 
     def assert_keeps_refusing(self, request):
-        """Repeats the request for as long as several heartbeats take."""
+        """Repeats the request for two seconds, in which the shards exchange several heartbeats."""
         end = time.monotonic() + 2
-        while time.monotonic() < end:
-            self.expect(request(), 503)
-            time.sleep(0.05)
 
-    def bucket_at(self, shard, shards):
-        """Creates a bucket whose settings the given shard stores. Shard 1 is the store's first master."""
-        name = next(name for name in map((self.bucket + "-{}").format, range(999))
-                    if owner(SETTINGS_PREFIX + name, shards) == shard)
-        self.ok(self.s3.put(name, b""))
-        return name
+        def is_refused_to_the_end():
+            self.expect(request(), 503)
+            return time.monotonic() >= end
+
+        wait_for("two seconds have passed", is_refused_to_the_end, every=0.05)
+
+    def create_bucket(self, settings_shard):
+        """Creates a bucket whose settings are stored by the shard with this number, and returns its path."""
+        candidates = (f"{self.bucket}-{number}" for number in range(999))
+        bucket = next(path for path in candidates
+                      if owner(SETTINGS_PREFIX + path, SHARD_NUMBERS) == settings_shard)
+        self.ok(self.s3.put(bucket, b""))
+        return bucket
 
     def test_a_rebuilt_shard_waits_for_the_settings(self):
         store = self.new_store(**with_endpoint(volumes=1))
-        second = self.join(store)
+        second = self.add_shard(store)
         self.use_new_bucket(store.master)
-        bucket = self.bucket_at(1, [1, 2])
+        bucket = self.create_bucket(settings_shard=1)
         self.set_tags({"a": "1"}, bucket=bucket)
-        key = store.key_of(second, bucket + "/k")
-        self.ok(self.s3.put(key, b"v"))
+        key_on_second = store.key_of(second, bucket + "/k")
+        self.ok(self.s3.put(key_on_second, b"v"))
 
         # The rebuilt shard responds with 503 while the shard that stores the settings is down.
-        self.lose_and_rebuild(store, second, store.master)
+        self.lose_and_rebuild(store, second, running_shard=store.master)
         store.master.stop()
         with racing():  # Requests must be refused from the first moment.
             second.start()
-        self.expect(endpoint_of(second).get(key), 503)
+        self.expect(endpoint_of(second).get(key_on_second), 503)
 
-        # It serves the bucket once it has the settings.
+        # It serves the bucket once it has the settings. patiently() repeats a request that gets 503.
         store.master.start()
-        self.assertEqual(self.patiently(lambda: endpoint_of(second).get(key), 200).body, b"v")
-        self.assertEqual(self.tags(endpoint_of(second), bucket), {"a": "1"})
+        response = self.patiently(lambda: endpoint_of(second).get(key_on_second), 200)
+        self.assertEqual(response.body, b"v")
+        self.assert_tags({"a": "1"}, endpoint_of(second), bucket)
 
     def test_a_rebuilt_shard_waits_while_another_reads_the_settings(self):
         store = self.new_store(**with_endpoint(volumes=1))
-        second = self.join(store)
+        second = self.add_shard(store)
         self.use_new_bucket(store.master)
-        bucket = self.bucket_at(1, [1, 2])
+        bucket = self.create_bucket(settings_shard=1)
         self.set_tags({"a": "1"}, bucket=bucket)
         wait_for("the bucket's first, empty settings to be removed",
                  lambda: len(files_of(store, SETTINGS_PREFIX + bucket)) == 1)
 
-        self.lose_and_rebuild(store, second, store.master)
+        # The second shard loses its copy of the settings, and starts while the first shard is down.
+        self.lose_and_rebuild(store, second, running_shard=store.master)
         store.master.stop()
         second.start()
 
         # The first shard cannot read the settings after its rebuild, so the second shard keeps refusing.
         [path] = files_of(store, SETTINGS_PREFIX + bucket)
-        replace_with_garbage(path, store.path("hidden"))
-        self.lose_and_rebuild(store, store.master, second, exit_status=1)
+        replace_with_garbage(path, hidden=store.path("hidden"))
+        self.lose_and_rebuild(store, store.master, running_shard=second, exit_status=1)
         os.remove(path)
         with racing():  # Requests must also be refused while the shards reconnect.
             store.master.start()
-        self.assert_keeps_refusing(lambda: endpoint_of(second).get(bucket, tagging=""))
+        self.assert_keeps_refusing(lambda: self.get_tags(endpoint_of(second), bucket))
 
         # The second shard gets the settings when their file returns.
         shutil.move(store.path("hidden"), path)
@@ -267,37 +339,46 @@ class Sharded(SettingsTest, ShardsTest):
     def test_changes_reach_all_shards(self):
         store = self.new_store(**with_endpoint(volumes=1))
         self.use_new_bucket(store.master)
+        first_s3 = self.s3
         self.set_tags({"before": "join"})
-        with racing():  # The shard must have the settings as soon as it has joined.
-            second = self.join(store)
-        endpoints = [self.s3, endpoint_of(second)]
-        self.assertEqual(self.tags(endpoints[1]), {"before": "join"})
+
+        # A new shard has the settings as soon as it has joined.
+        with racing():
+            second = self.add_shard(store)
+        second_s3 = endpoint_of(second)
+        self.assert_tags({"before": "join"}, second_s3)
 
         # A change through either shard applies to both at once, whichever shard stores the settings.
-        buckets = [self.bucket_at(shard, [1, 2]) for shard in (1, 2)]
-        for bucket in buckets:
-            for number, s3 in enumerate(endpoints):
-                self.set_tags({"via": str(number)}, s3, bucket)
-                self.assertEqual([self.tags(each, bucket) for each in endpoints], [{"via": str(number)}] * 2)
-                self.assert_s3_error(s3.put(bucket, tagging({"": ""}), tagging=""), 400, "InvalidTag")
+        bucket_of_first = self.create_bucket(settings_shard=1)
+        bucket_of_second = self.create_bucket(settings_shard=2)
+        for bucket in (bucket_of_first, bucket_of_second):
+            for name, s3 in {"first": first_s3, "second": second_s3}.items():
+                self.set_tags({"via": name}, s3, bucket)
+                self.assert_tags({"via": name}, first_s3, bucket)
+                self.assert_tags({"via": name}, second_s3, bucket)
+                self.assert_s3_error(self.put_tags({"": ""}, s3, bucket), 400, "InvalidTag")
 
         # A copy that has reached only one shard, as after a crash, spreads with the heartbeats.
-        value = json.dumps({"number": 1, "tagging": tagging({"late": "1"}).decode()})
-        lonely = self.bucket + "-lonely"
-        self.ok(self.s3.put(lonely, b""))
+        late_bucket = self.bucket + "-lonely"
+        self.ok(self.s3.put(late_bucket, b""))
+        settings = json.dumps({"number": 1, "tagging": tagging({"late": "1"}).decode()})
         # Each line has a bucket, the generation of its settings, and the settings. The second line is older
         # than what its bucket has, so the shards must ignore it.
-        copies = f"{lonely[1:]} 0 {value}\n{self.bucket[1:]} 0 {value}\n"
+        copies = (f"{late_bucket.removeprefix('/')} 0 {settings}\n"
+                  f"{self.bucket.removeprefix('/')} 0 {settings}\n")
         self.expect(fetch("PUT", second.url + "/admin/settings-copies", copies.encode()), 204)
-        wait_for("the copy has spread", lambda: self.tags(bucket=lonely) == {"late": "1"})
-        self.assertEqual([self.tags(each) for each in endpoints], [{"before": "join"}] * 2)
+        wait_for("the copy has spread", lambda: self.get_tags(first_s3, late_bucket).status == 200)
+        self.assert_tags({"late": "1"}, first_s3, late_bucket)
+        self.assert_tags({"before": "join"}, first_s3)
+        self.assert_tags({"before": "join"}, second_s3)
 
-        # While a shard is down, the settings can be read but not changed.
-        self.ok(self.s3.put(store.key_of(store.master, buckets[0] + "/k"), b"v"))
+        # While a shard is down, the settings can be read but not changed. The object lets the first shard
+        # know that the bucket exists.
+        self.ok(self.s3.put(store.key_of(store.master, bucket_of_first + "/k"), b"v"))
         second.stop()
         wait_for_log(store.master, "event=down")
-        self.assert_s3_error(self.s3.put(buckets[0], tagging({"a": "1"}), tagging=""), 503, "ServiceUnavailable")
-        self.assertEqual(self.tags(bucket=buckets[0]), {"via": "1"})
+        self.assert_s3_error(self.put_tags({"a": "1"}, bucket=bucket_of_first), 503, "ServiceUnavailable")
+        self.assert_tags({"via": "second"}, bucket=bucket_of_first)
 
 
 class Followers(SettingsTest, MastersTest):
@@ -307,17 +388,18 @@ class Followers(SettingsTest, MastersTest):
             master.stop()
             master.argv += ["--s3", str(free_port())]
         cluster.start_master()
-        leader, follower = cluster.writer(), cluster.followers()[0]
+        leader = cluster.writer()
+        follower = cluster.followers()[0]
         self.use_new_bucket(leader)
 
         # Both masters have a change at once, whichever master received it.
-        for number, master in enumerate((leader, follower)):
-            self.set_tags({"n": str(number)}, endpoint_of(master))
-            self.assertEqual([self.tags(endpoint_of(each)) for each in cluster.masters],
-                             [{"n": str(number)}] * 2)
+        for name, master in {"leader": leader, "follower": follower}.items():
+            self.set_tags({"via": name}, endpoint_of(master))
+            self.assert_tags({"via": name}, endpoint_of(leader))
+            self.assert_tags({"via": name}, endpoint_of(follower))
 
         # A follower catches up on a change that it missed.
         follower.stop()
-        self.set_tags({"n": "2"})
+        self.set_tags({"missed": "yes"})
         follower.start()
-        self.wait_for_tags({"n": "2"}, endpoint_of(follower))
+        self.wait_for_tags({"missed": "yes"}, endpoint_of(follower))
