@@ -22,24 +22,33 @@ def run_script(directory, *lines):
 
 
 class Page(NetworkTest):
-    def test_set_up_a_webhook(self):
+    def test_the_webhook_gets_the_event_that_the_page_shows(self):
         # The port, and the target's name, path and token below, are those in the page's commands.
-        receiver, machine = Receiver(self, port=8080), self.machine()
-        (*configure, restart), subscribe = procedures.steps(PAGE, "Set up a webhook")
-        self.assertEqual(restart, "systemctl restart larder-server")
-        run_script(machine.top, *configure)
+        receiver = Receiver(self, port=8080)
+        machine = self.machine()
+        server_commands, bucket_commands = procedures.steps(PAGE, "Set up a webhook")
+
+        # The first step configures the server and restarts it. The test starts it without systemd.
+        self.assertEqual(server_commands[-1], "systemctl restart larder-server")
+        run_script(machine.top, *server_commands[:-1])
         machine.start("--config", "server.conf", "data")
-        run_script(machine.top, *subscribe, "echo meow | larder put photos/cat.jpg")
+
+        # The second step makes the bucket send its events to the webhook.
+        run_script(machine.top, *bucket_commands)
+        run_script(machine.top, "echo meow | larder put photos/cat.jpg")
 
         status = run_script(machine.top, "larder status | grep -A 1 WEBHOOK")
         self.assertRegex(status, r"^WEBHOOK +BACKLOG +OLDEST +DELIVERED +DROPPED\nthumbs ")
 
-        (event,) = receiver.wait(1)
-        self.assertEqual((event.name, event.key, event.object["size"]),
-                         ("ObjectCreated:Put", "/photos/cat.jpg", len("meow\n")))
-        self.assertEqual((event.path, event.headers["authorization"]), ("/hooks/s3", "Bearer s3cr3t"))
+        (event,) = receiver.wait(count=1)
+        self.assertEqual(event.name, "ObjectCreated:Put")
+        self.assertEqual(event.key, "/photos/cat.jpg")
+        self.assertEqual(event.object["size"], len("meow\n"))
+        self.assertEqual(event.path, "/hooks/s3")
+        self.assertEqual(event.headers["authorization"], "Bearer s3cr3t")
 
-        # The event matches the page's sample.
-        sample = re.search(r"```json\n(.*?)```", pathlib.Path(ROOT, PAGE).read_text(), re.S)[1]
-        shown = json.loads(sample)["Records"][0]["s3"]["object"]
-        self.assertEqual(event.object, {**shown, "sequencer": event.object["sequencer"]})
+        # The object matches the page's sample, except for the sequencer, which depends on the index.
+        page = pathlib.Path(ROOT, PAGE).read_text()
+        sample = json.loads(re.search(r"```json\n(.*?)```", page, re.DOTALL)[1])
+        sample_object = sample["Records"][0]["s3"]["object"]
+        self.assertEqual(event.object, {**sample_object, "sequencer": event.object["sequencer"]})

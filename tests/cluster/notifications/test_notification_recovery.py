@@ -1,14 +1,12 @@
-"""No event is lost when a master is killed or replaced, and a backup carries the queue.
+"""No event is lost when a master is killed or replaced, and a backup carries the queue of events.
 
 A target is a named webhook in the master's --webhooks file, and a Receiver is the test's HTTP server behind
 it. notifying_store() starts a store whose bucket sends all events to `self.receiver`, the target "app".
-all_events() returns the bucket's events in order, once no more can arrive. A restored index is reconciled
-when `larder verify --repair` has compared it with the disks.
+all_events() returns the bucket's events in order, once no more can arrive.
 
-Writers are clients that write and delete keys. more(N) allows N further changes, and returns when half are
-done, so that a kill interrupts them. check() compares the events with all changes that happened.
-fails_sometimes() refuses the first POST of every tenth event. cluster.writer() waits for a leader, and
-returns it.
+Writers are clients that write and delete keys in the background. more(N) allows N further changes, and
+returns when half are done. check() requires one event for each change, in the order of each key's changes.
+With fails_sometimes(), a receiver refuses the first POST of every tenth event.
 """
 import shutil
 import time
@@ -22,82 +20,95 @@ from timing import racing, real_timeouts
 from tool_cases import BackupTest
 
 
+def wait_for_leader(cluster):
+    return cluster.writer()
+
+
 class OneMaster(NotificationTest, BackupTest):
     def test_no_event_is_lost_when_the_master_is_killed(self):
         cluster = self.notifying_store(status=fails_sometimes())
-        writers = Writers(self, [cluster.master], seed(1))
+        writers = Writers(self, [cluster.master], seed=seed(1))
+
         for _ in range(4):
-            writers.more(80)
+            writers.more(count=80)  # The kill interrupts the second half of these changes.
             cluster.master.kill()
             with racing():  # The next kill must not wait for the recovery.
                 cluster.start_master()
+
         writers.check(cluster.master)
 
     def test_a_restored_index_sends_its_queue_once_it_is_reconciled(self):
+        # The receiver refuses all events, so the backup has three of them in its queue.
         cluster = self.notifying_store(status=503)
-        for name in "abc":
+        for name in "a", "b", "c":
             self.put(name)
-        path, _ = self.backup(cluster)
+        backup, _ = self.backup(cluster)
         self.put("after-the-backup")
 
-        # The restored index sends nothing before it has been reconciled.
+        # At first, the restored index sends nothing, even to a receiver that would accept the events.
         self.lose_index(cluster)
-        receiver = Receiver(self)
-        write_targets(self.targets, app=receiver)
-        self.start_restored(cluster, path)
+        willing_receiver = Receiver(self)
+        write_targets(self.targets, app=willing_receiver)
+        self.start_restored(cluster, backup)
         time.sleep(1)  # A sender that was running would post in this time.
-        self.assertEqual(receiver.posts, [])
+        self.assertEqual(willing_receiver.posts, [])
 
-        # It then sends the backup's queue and the new event. The event after the backup is lost with the
-        # index.
+        # `larder verify --repair` reconciles the index with the disks, and finds the later object there.
         self.repair(cluster)
         cluster.wait_master_ready()
         self.assert_object(self.bucket + "/after-the-backup", b"v")
+
+        # The master now sends the backup's queue and new events. The later object's event was only in the
+        # index that was lost.
         self.put("new")
-        self.assertEqual([event.key[len(self.bucket) + 1:]
-                          for event in self.all_events(cluster.master, receiver)],
-                         ["a", "b", "c", "new"])
+        events = self.all_events(cluster.master, willing_receiver)
+        names = [event.key.removeprefix(self.bucket + "/") for event in events]
+        self.assertEqual(names, ["a", "b", "c", "new"])
 
 
 class SeveralMasters(NotificationTest, MastersTest):
     cluster_class = S3Masters
 
     @real_timeouts
-    def test_leaders_are_replaced_with_their_indexes(self):
-        self.receiver = Receiver(self, fails_sometimes())
+    def test_no_event_is_lost_when_leaders_lose_their_indexes(self):
+        self.receiver = Receiver(self, status=fails_sometimes())
         cluster = self.new_masters(volumes=1, master_options=["--webhooks", targets_file(app=self.receiver)])
-        self.use_new_bucket(cluster.writer())
+        self.use_new_bucket(wait_for_leader(cluster))
         self.notify(rule("app"))
-        writers = Writers(self, cluster.masters, seed(2))
+        writers = Writers(self, cluster.masters, seed=seed(2))
 
         # The leader twice loses its process and its index while clients write.
         for _ in range(2):
-            leader = cluster.writer()
-            writers.more(100)
-            leader.kill()
-            shutil.rmtree(leader.dir)
-            cluster.writer()
-            with racing():  # The next kill must not wait for the recovery.
-                leader.start()
-            cluster.wait_master_ready()
-        writers.more(20)
+            old_leader = wait_for_leader(cluster)
+            writers.more(count=100)
+            old_leader.kill()
+            shutil.rmtree(old_leader.dir)
 
-        # No event is lost, and the followers show no waiting event.
-        writers.check(cluster.writer())
+            wait_for_leader(cluster)
+            with racing():  # The next kill must not wait for the recovery.
+                old_leader.start()
+            cluster.wait_master_ready()
+        writers.more(count=20)
+
+        writers.check(wait_for_leader(cluster))
+
+        # The followers' statuses show no waiting event, and all masters have the same index.
         for follower in cluster.followers():
             wait_queue(follower, "app", oldest_seconds=0, backlog=None)
         self.wait_same(cluster)
 
-    def test_masters_whose_targets_differ(self):
+    def test_the_leader_reports_a_follower_with_other_targets(self):
         receiver = Receiver(self)
         cluster = self.new_masters(masters=2, volumes=1,
                                    master_options=["--webhooks", targets_file(app=receiver)])
-        (follower,), other = cluster.followers(), targets_file(app=receiver, more=receiver)
-        follower.stop()
-        follower.argv += ["--webhooks", other]
-        follower.start()
+        (follower,) = cluster.followers()
 
-        # The leader's status reports the difference until the follower's file has the same targets.
-        self.wait_problem(cluster.writer(), "--webhooks=app,more")
-        write_targets(other, app=receiver)
-        self.wait_problem(cluster.writer(), "options differ", is_reported=False)
+        follower_targets = targets_file(app=receiver, more=receiver)
+        follower.stop()
+        follower.argv += ["--webhooks", follower_targets]
+        follower.start()
+        self.wait_problem(wait_for_leader(cluster), "--webhooks=app,more")
+
+        # The report ends when the follower has reloaded a file with the leader's targets.
+        write_targets(follower_targets, app=receiver)
+        self.wait_problem(wait_for_leader(cluster), "options differ", is_reported=False)

@@ -13,73 +13,109 @@ from receivers import Receiver, document, rule, targets_file, wait_queue, write_
 from waiting import wait_for_log
 
 ROOT = "root:the-secret-of-root"
-PATH, TOKEN = "/private-path?private-query", "private-token"
+PATH = "/private-path?private-query"
+TOKEN = "private-token"
 
 
 class Security(ClusterTest):
-    def test_a_secure_store(self):
-        # These are the store's CA, a CA among the system's certificates, and one that the master does not
-        # know.
-        own, system, unknown = Authority(), Authority(), Authority()
-        trusted = {"own": Receiver(self, 200, own.issue()), "system": Receiver(self, 200, system.issue()),
-                   "plain": Receiver(self)}
-        untrusted = {"unknown": Receiver(self, 200, unknown.issue()),
-                     "misnamed": Receiver(self, 200, system.issue("DNS:other.example"))}
-        receivers = {**trusted, **untrusted, "failing": Receiver(self, 401)}
-        lines = {name: "%s%s %s" % (receiver.url, PATH, TOKEN) for name, receiver in receivers.items()}
-        lines["plain"] = "%s%s Basic %s" % (trusted["plain"].url, PATH, TOKEN)
-        targets, s3_port, secure = targets_file(**lines), free_port(), own.options() + Secret().options
-        cluster = self.new_cluster(volumes=1, subvolumes=1, start=False, volume_options=secure,
-                                   master_options=[
-            *secure, "--webhooks", targets, "--s3", str(s3_port),
-            "--credentials", file_with(ROOT.replace(":", " ") + " admin\n")])
-        cluster.master.environment = dict(os.environ, SSL_CERT_FILE=system.cert)
-        start_together(cluster.volumes)
-        cluster.start_master()
-        shown = []
+    """A store with TLS, credentials and a cluster secret has sent one event to each of six targets.
 
-        def s3(status, target, body=None):
-            """Sends a signed request, and adds the response to what must not contain a secret."""
-            upload = [] if body is None else ["-X", "PUT", "--data-binary", "@-"]
-            response = curl("--cacert", own.cert, "--aws-sigv4", "aws:amz:any:s3", "-u", ROOT, *upload,
-                            "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD",
-                            "https://127.0.0.1:%d%s" % (s3_port, target), data=body)
-            shown.append(str(self.expect(response, status).headers) + response.body.decode())
+    `self.s3_responses` has the responses to the requests that have set this up."""
 
-        # A rule for the unknown target "other" is refused. The bucket then gets a rule for each target.
-        s3(200, "/photos", b"")
-        s3(400, "/photos?notification=", document(rule("other")))
-        s3(200, "/photos?notification=", document(*map(rule, receivers)))
-        s3(200, "/photos?notification=")
-        s3(200, "/photos/a", b"value")
+    def setUp(self):
+        self.store_ca = Authority()
+        system_ca = Authority()
+        unknown_ca = Authority()
+        self.receivers = {
+            "own": Receiver(self, certificate=self.store_ca.issue()),
+            "system": Receiver(self, certificate=system_ca.issue()),
+            "plain": Receiver(self),
+            "unknown": Receiver(self, certificate=unknown_ca.issue()),
+            "misnamed": Receiver(self, certificate=system_ca.issue("DNS:other.example")),
+            "failing": Receiver(self, status=401),
+        }
+        self.target_lines = {name: f"{receiver.url}{PATH} {TOKEN}"
+                             for name, receiver in self.receivers.items()}
+        # This target names its own authorization scheme.
+        self.target_lines["plain"] = f"{self.receivers['plain'].url}{PATH} Basic {TOKEN}"
+        self.targets = targets_file(**self.target_lines)
+        self.s3_port = free_port()
 
-        # The trusted receivers get their token, and no header of the cluster.
-        for name, receiver in trusted.items():
-            (event,) = receiver.wait(1)
-            self.assertEqual(event.path, "/hook" + PATH)
-            scheme = "Basic " if name == "plain" else "Bearer "
-            self.assertEqual(event.headers["authorization"], scheme + TOKEN)
-            self.assertEqual(set(event.headers),
-                             {"host", "user-agent", "content-type", "content-length", "authorization"})
+        security_options = self.store_ca.options() + Secret().options
+        credentials = file_with(ROOT.replace(":", " ") + " admin\n")
+        master_options = [*security_options, "--webhooks", self.targets, "--s3", str(self.s3_port),
+                          "--credentials", credentials]
+        self.store = self.new_cluster(volumes=1, subvolumes=1, start=False,
+                                      master_options=master_options, volume_options=security_options)
+        self.store.master.environment = dict(os.environ, SSL_CERT_FILE=system_ca.cert)
+        start_together(self.store.volumes)
+        self.store.start_master()
 
-        # The other queues report why they are stuck, and nothing is sent to an untrusted receiver.
-        for name, error in (
-                ("unknown", "its certificate is from an unknown CA; add the CA to the system's certificates"),
-                ("misnamed", "its certificate has expired or is for another host name"),
-                ("failing", "it responded with HTTP 401")):
-            wait_queue(cluster.master, name, basic(ROOT), backlog=1, error=error)
-        self.assertEqual([receiver.posts for receiver in untrusted.values()], [[], []])
+        rules = [rule(target) for target in self.receivers]
+        self.s3_responses = [
+            self.s3_put("/photos", b""),
+            self.s3_put("/photos?notification=", document(*rules)),
+            self.s3_put("/photos/a", b"value"),
+        ]
 
-        # The message about an invalid line must not quote it.
-        write_targets(targets, **lines, swapped="%s %s" % (TOKEN, lines["own"]))
-        wait_for_log(cluster.master, "event=bad-webhooks")
+    def s3_request(self, path, *curl_options, body=None):
+        return curl("--cacert", self.store_ca.cert, "--aws-sigv4", "aws:amz:any:s3", "-u", ROOT,
+                    "-H", "x-amz-content-sha256: UNSIGNED-PAYLOAD", *curl_options,
+                    f"https://127.0.0.1:{self.s3_port}{path}", data=body)
 
-        # No response, page or log reveals a target's address, path or token.
+    def s3_put(self, path, body, expected_status=200):
+        response = self.s3_request(path, "-X", "PUT", "--data-binary", "@-", body=body)
+        return self.expect(response, expected_status)
+
+    def wait_until_three_queues_report_their_errors(self):
+        errors = {
+            "unknown": "its certificate is from an unknown CA; add the CA to the system's certificates",
+            "misnamed": "its certificate has expired or is for another host name",
+            "failing": "it responded with HTTP 401",
+        }
+        for target, error in errors.items():
+            wait_queue(self.store.master, target, headers=basic(ROOT), backlog=1, error=error)
+
+    def test_a_trusted_receiver_gets_its_token_and_no_header_of_the_cluster(self):
+        authorizations = {"own": "Bearer " + TOKEN, "system": "Bearer " + TOKEN, "plain": "Basic " + TOKEN}
+
+        for target, authorization in authorizations.items():
+            with self.subTest(target):
+                (event,) = self.receivers[target].wait(count=1)
+
+                self.assertEqual(event.path, "/hook" + PATH)
+                self.assertEqual(event.headers["authorization"], authorization)
+                self.assertEqual(set(event.headers),
+                                 {"host", "user-agent", "content-type", "content-length", "authorization"})
+
+    def test_a_receiver_with_a_bad_certificate_gets_nothing(self):
+        self.wait_until_three_queues_report_their_errors()
+
+        self.assertEqual(self.receivers["unknown"].posts, [])
+        self.assertEqual(self.receivers["misnamed"].posts, [])
+
+    def test_no_response_or_log_reveals_the_address_path_or_token_of_a_target(self):
+        # Let the master report on deliveries, on failures, and on a line that has its token before its URL.
+        for target in "own", "system", "plain":
+            self.receivers[target].wait(count=1)
+        self.wait_until_three_queues_report_their_errors()
+        write_targets(self.targets, **self.target_lines, swapped=f"{TOKEN} {self.target_lines['own']}")
+        wait_for_log(self.store.master, "event=bad-webhooks")
+
+        # The refusal of a rule for the undefined target "other" lists the targets that exist.
+        refusal = self.s3_put("/photos?notification=", document(rule("other")), expected_status=400)
+        stored_rules = self.expect(self.s3_request("/photos?notification="), 200)
+        responses = [*self.s3_responses, refusal, stored_rules]
         for page in ("/admin/status", "/admin/metrics", "/admin/ready"):
-            shown.append(self.expect(fetch("GET", cluster.url + page, None, basic(ROOT)), 200).body.decode())
-        status = cluster.run_larder("status", "--tls-ca", own.cert,
-                                    "--credentials", file_with(ROOT.replace(":", " ")), exit_status=ANY)
+            response = fetch("GET", self.store.url + page, headers=basic(ROOT))
+            responses.append(self.expect(response, 200))
+        status = self.store.run_larder("status", "--tls-ca", self.store_ca.cert,
+                                       "--credentials", file_with(ROOT.replace(":", " ")), exit_status=ANY)
         self.assertIn("--webhooks", status.stdout)
-        for output in (*shown, status.output, cluster.master.log_text()):
-            for secret in ("private-", *("127.0.0.1:%d" % receiver.port for receiver in receivers.values())):
-                self.assertNotIn(secret, output)
+
+        outputs = [str(response.headers) + response.body.decode() for response in responses]
+        outputs += [status.output, self.store.master.log_text()]
+        for output in outputs:
+            self.assertNotIn("private-", output)  # The path, the query and the token begin with this.
+            for receiver in self.receivers.values():
+                self.assertNotIn(f"127.0.0.1:{receiver.port}", output)

@@ -5,8 +5,9 @@ number, which counts its changes. A shard is a master that has a part of the key
 that receives keys must skip ahead, so that their sequencers still rise. A long skip is one that needs a
 special entry in a cluster's log, which releases before 1.2.0 cannot decode.
 
-join() adds a shard and remove() takes one away, and both wait until the keys have moved. writer() waits for a
-cluster's leader, and returns it. client.close() drops the test's connections to a master that has stopped.
+Each test starts with one shard, whose bucket "photos" sends its events to `self.receiver`. join() adds a
+shard and remove() takes one away, and both wait until the keys have moved. writer() waits for a cluster's
+leader, and returns it. client.close() drops the test's connections to a master that has stopped.
 """
 import base64
 import os
@@ -23,15 +24,20 @@ from tool_cases import BackupTest
 from waiting import wait_for
 
 KEYS = ["/photos/%d" % number for number in range(12)]
-RELEASE_1_1, RELEASE_1_3 = "48906a19", "bcd1197c"  # These are commits.
+MINUTE = 60
+
+# A commit of each release.
+RELEASE_1_1 = "48906a19"
+RELEASE_1_3 = "bcd1197c"
 
 
 class SequencerTest(ShardsTest, BackupTest):
-    layout = {}
+    layout = {}  # further arguments of new_store()
 
     def setUp(self):
         super().setUp()
-        self.receiver, self.rounds = Receiver(self), 0
+        self.receiver = Receiver(self)
+        self.rounds = 0  # the number of calls of write_round()
         options = ["--overwrite", "--webhooks", targets_file(app=self.receiver)]
         self.cluster = self.new_store(volumes=1, subvolumes=1, master_options=options, **self.layout)
         self.cluster.run_larder("bucket", "photos", "--create", "--notify", "app")
@@ -58,27 +64,33 @@ class SequencerTest(ShardsTest, BackupTest):
         self.write_round()
         return result
 
-    def assert_rounds_in_order(self):
-        events = self.receiver.wait(self.rounds * len(KEYS))
-        events = sorted(events, key=lambda event: event.object["sequencer"])
-        # The sequencers have the same length, so their order as text is their order as numbers.
-        self.assertEqual({len(event.object["sequencer"]) for event in events}, {16})
-        for key in KEYS:
-            self.assertEqual([event.object["size"] for event in events if event.key == key],
-                             list(range(1, self.rounds + 1)))
+    def wait_for_events_of_all_rounds(self):
+        return self.receiver.wait(count=self.rounds * len(KEYS))
 
-    def restart_as_older_release(self, master, release=RELEASE_1_1):
+    def assert_rounds_in_order(self):
+        """Checks that sorting the events by their sequencers puts each key's writes in order."""
+        events = self.wait_for_events_of_all_rounds()
+
+        # All sequencers have 16 digits, so their order as text is their order as numbers.
+        self.assertEqual({len(event.object["sequencer"]) for event in events}, {16})
+        events.sort(key=lambda event: event.object["sequencer"])
+        for key in KEYS:
+            rounds = [event.object["size"] for event in events if event.key == key]
+            self.assertEqual(rounds, list(range(1, self.rounds + 1)))
+
+    def restart_with_argv(self, master, argv):
         master.stop()
         self.cluster.client.close()
-        master.argv = from_release(build_release(release), master.argv)
+        master.argv = argv
         master.start()
 
-    def wait_delivered(self):
-        self.receiver.wait(self.rounds * len(KEYS))
+    def restart_as_release(self, master, release):
+        self.restart_with_argv(master, from_release(build_release(release), master.argv))
 
 
 class Sequencers(SequencerTest):
     def shifted_clock(self, seconds):
+        """Returns a fake system clock that is this far ahead of the real one."""
         clock = Clock(self.cluster.path("clock"))
         clock.shift(seconds)
         return clock
@@ -94,84 +106,107 @@ class Sequencers(SequencerTest):
         for key in KEYS:
             self.expect(self.cluster.delete(key), 204)
 
-        # The new shard's clock is ten minutes slow.
+        # A third shard joins with a slow clock, and the deleted keys are written again.
         shard = self.cluster.new_shard()
-        self.shifted_clock(-600).apply_to(shard)
+        self.shifted_clock(-10 * MINUTE).apply_to(shard)
         shard.start()
         self.cluster.wait_settled()
         self.write_round()
 
         # The sequencers still put each key's write, delete and second write in order. A delete has no size.
-        events = sorted(self.receiver.wait(3 * len(KEYS)), key=lambda event: event.sequencer)
+        expected_sizes = [1, None, 2]
+        events = self.receiver.wait(count=len(expected_sizes) * len(KEYS))
+        events.sort(key=lambda event: event.sequencer)
         for key in KEYS:
-            self.assertEqual([event.object.get("size") for event in events if event.key == key], [1, None, 2])
+            sizes = [event.object.get("size") for event in events if event.key == key]
+            self.assertEqual(sizes, expected_sizes)
 
     def test_an_older_release_continues_the_numbers(self):
         self.write_round()
         shard = self.cluster.join()
         self.write_round()
-        self.restart_as_older_release(shard)
+
+        self.restart_as_release(shard, RELEASE_1_1)
         self.cluster.wait_connected()
         self.write_round()
-        self.assert_rounds_in_order()
-
-    def test_the_clock_goes_back_between_recoveries(self):
-        path, _ = self.backup(self.cluster)
-        clock = self.shifted_clock(0)
-
-        # The index is restored twice and then rebuilt, each time with an earlier clock.
-        for seconds, restores in ((600, True), (300, True), (0, False)):
-            clock.shift(seconds)
-            self.lose_index(self.cluster)
-            with mock.patch.dict(os.environ, clock.environment()):
-                if restores:
-                    self.restore(self.cluster, path)
-                else:
-                    self.cluster.run_larder("rebuild", "--db", self.cluster.path("index"),
-                                            "--volumes", self.cluster.volumes[0].url)
-            self.cluster.start_master(ready=False)
-            if restores:
-                self.repair(self.cluster)
-            self.cluster.wait_master_ready()
-            self.write_round()
-            self.wait_delivered()
 
         self.assert_rounds_in_order()
 
-    def test_a_shard_joins_and_leaves(self):
+    def restore_and_reconcile(self, backup, clock):
+        """Replaces the index with the backup. Only `larder restore` runs with `clock`."""
+        self.lose_index(self.cluster)
+        with mock.patch.dict(os.environ, clock.environment()):
+            self.restore(self.cluster, backup)
+        self.cluster.start_master(ready=False)
+        self.repair(self.cluster)
+        self.cluster.wait_master_ready()
+
+    def test_sequencers_rise_although_the_clock_goes_back_between_recoveries(self):
+        backup, _ = self.backup(self.cluster)
+
+        # The index is restored with a fast clock. The events must arrive before the index is lost again.
+        clock = self.shifted_clock(10 * MINUTE)
+        self.restore_and_reconcile(backup, clock)
         self.write_round()
+        self.wait_for_events_of_all_rounds()
+
+        # It is restored again with an earlier clock.
+        clock.shift(5 * MINUTE)
+        self.restore_and_reconcile(backup, clock)
+        self.write_round()
+        self.wait_for_events_of_all_rounds()
+
+        # It is rebuilt with the real time, which is earlier still.
+        clock.shift(0)
+        self.lose_index(self.cluster)
+        self.cluster.run_larder("rebuild", "--db", self.cluster.path("index"),
+                                "--volumes", self.cluster.volumes[0].url, variables=clock.environment())
+        self.cluster.start_master(ready=False)
+        self.cluster.wait_master_ready()
+        self.write_round()
+
+        self.assert_rounds_in_order()
+
+    def test_sequencers_rise_while_a_shard_joins_and_leaves(self):
+        self.write_round()
+
         shard = self.write_during(self.cluster.join)
         self.write_during(self.cluster.remove, shard)
+
         self.assert_rounds_in_order()
 
-    def test_a_shard_joins_a_restored_index(self):
+    def test_sequencers_rise_when_a_shard_joins_a_restored_index(self):
         """Such an index has far higher sequence numbers than a new one."""
         self.write_round()
-        path, _ = self.backup(self.cluster)
+        backup, _ = self.backup(self.cluster)
         self.lose_index(self.cluster)
-        self.start_restored(self.cluster, path)
+        self.start_restored(self.cluster, backup)
         self.repair(self.cluster)
         self.cluster.wait_master_ready()
         self.write_round()
+
         self.write_during(self.cluster.join)
+
         self.assert_rounds_in_order()
 
     def test_events_that_were_queued_before_an_upgrade(self):
-        self.receiver.status = 500
+        """They keep their place before the events that are queued after the upgrade."""
+        self.receiver.status = 500  # The events stay in the queues.
         shard = self.cluster.join()
+        current_argv = shard.argv
 
-        # The shard queues one round of events as the older release, and one as the current release.
-        for argv in (from_release(build_release(RELEASE_1_1), shard.argv), shard.argv):
-            shard.stop()
-            self.cluster.client.close()
-            shard.argv = argv
-            shard.start()
-            self.cluster.wait_connected()
-            self.write_round()
+        self.restart_as_release(shard, RELEASE_1_1)
+        self.cluster.wait_connected()
+        self.write_round()
+
+        self.restart_with_argv(shard, current_argv)
+        self.cluster.wait_connected()
+        self.write_round()
 
         self.receiver.status = 200
         self.cluster.remove(shard)
         self.write_round()
+
         self.assert_rounds_in_order()
 
 
@@ -179,7 +214,7 @@ class SeveralMasters(SequencerTest):
     """The keys of a shard with high sequence numbers move to a cluster, whose leader then changes."""
     layout = {"kind": Groups, "masters": 2, "etcds": 1}
 
-    def join_rebuilt_shard(self):
+    def stopped_shard_with_rebuilt_index(self):
         """Returns a stopped shard whose index was rebuilt. Its sequence numbers are then so high that the
         cluster needs a long skip."""
         shard = self.cluster.join()
@@ -211,40 +246,54 @@ class SeveralMasters(SequencerTest):
         self.write_round()
 
     def test_an_older_follower_takes_over(self):
-        self.restart_as_older_release(self.cluster.followers()[0])
+        """Release 1.1 follows an ordinary skip, and continues after it as the leader."""
+        (follower,) = self.cluster.followers()
+        self.restart_as_release(follower, RELEASE_1_1)
         shard = self.cluster.join()
-        shard.kill()
+        shard.kill()  # After a crash, a master skips a million sequence numbers.
+
         self.move_and_fail_over(shard)
+
         self.assert_rounds_in_order()
 
-    def test_a_long_skip(self):
-        self.move_and_fail_over(self.join_rebuilt_shard())
+    def test_a_long_skip_outlasts_a_failover(self):
+        shard = self.stopped_shard_with_rebuilt_index()
+
+        self.move_and_fail_over(shard)
+
         self.assert_rounds_in_order()
 
     def test_a_long_skip_by_an_earlier_leader(self):
-        leader = self.cluster.writer()
-        leader.stop()
-        new = self.cluster.writer()
-        self.restart_as_older_release(leader, RELEASE_1_3)
-        new.stop()
-        self.assertIs(self.cluster.writer(), leader)
-        new.start()
+        """The current release follows a long skip that a leader of release 1.3 has made."""
+        # Two failovers make the master of release 1.3 the leader.
+        older_master = self.cluster.writer()
+        older_master.stop()
+        current_master = self.cluster.writer()
+        self.restart_as_release(older_master, RELEASE_1_3)
+        current_master.stop()
+        self.assertIs(self.cluster.writer(), older_master)
+        current_master.start()
         self.cluster.wait_master_ready()
-        self.move_and_fail_over(self.join_rebuilt_shard())
+        shard = self.stopped_shard_with_rebuilt_index()
+
+        self.move_and_fail_over(shard)
+
         self.assert_rounds_in_order()
 
-    def test_an_older_follower_is_not_stopped_by_a_long_skip(self):
-        follower = self.cluster.followers()[0]
-        self.restart_as_older_release(follower)
-        # Each master lists its abilities under this key in etcd. "skips" means that it can decode a long
-        # skip.
-        key = base64_of(b"/larder/positions/" + follower.address.encode())
+    def abilities_in_etcd(self, master):
+        """Returns the record in which a master publishes its abilities, among other things."""
+        _, response = self.cluster.etcd("kv/range",
+                                        key=base64_of(b"/larder/positions/" + master.address.encode()))
+        return b"".join(base64.b64decode(entry["value"]) for entry in response.get("kvs", []))
 
-        def published_position():
-            entries = self.cluster.etcd("kv/range", key=key)[1].get("kvs", [])
-            return b"".join(base64.b64decode(entry["value"]) for entry in entries)
-        wait_for("the follower has published its release", lambda: b"skips" not in published_position())
+    def test_an_older_follower_is_not_stopped_by_a_long_skip(self):
+        (follower,) = self.cluster.followers()
+        self.restart_as_release(follower, RELEASE_1_1)
+        wait_for("the follower no longer claims that it can decode a long skip",
+                 lambda: b"skips" not in self.abilities_in_etcd(follower))
+        shard = self.stopped_shard_with_rebuilt_index()
+
+        self.move_and_fail_over(shard)
 
         # The cluster cannot make the long skip, so only the delivery is checked, and not the order.
-        self.move_and_fail_over(self.join_rebuilt_shard())
-        self.wait_delivered()
+        self.wait_for_events_of_all_rounds()

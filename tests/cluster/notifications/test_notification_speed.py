@@ -2,12 +2,14 @@
 
 A backlog is a queue of undelivered events. notifying_store() starts a store whose bucket sends all events to
 `self.receiver`, the target "app". write_targets() replaces the file of targets, which the master reloads.
-wait_queue() waits until a target's queue has the given figures in the status. Only `make bench` sets
-ENFORCES_SPEED.
+wait_queue() waits until a target's queue has the given figures in the status.
+
+Only `make bench` sets ENFORCES_SPEED. Other runs use small numbers, and speed_limit() does not fail them.
 """
 import statistics
 import time
 from concurrent.futures import ThreadPoolExecutor
+from typing import NamedTuple
 
 from command_runner import run_command
 from harness import ROOT
@@ -27,50 +29,71 @@ def cpu_seconds(server):
     return time.clock_gettime(~server.pid << 3 | 2)
 
 
+class Drain(NamedTuple):
+    cpu_seconds_per_event: float  # of the master
+    seconds: float  # from the first event's arrival to the last's
+
+
 class Speed(NotificationTest):
-    def measure_backlog(self, cluster, count):
-        """Returns the master's CPU time per event, and the time from the first event to the last."""
+    def fill_and_drain_backlog(self, cluster, count):
+        """Restarts the master, lets it queue `count` events, and measures their delivery."""
         # An event that has just arrived may still be in the queue.
         wait_queue(cluster.master, "app", backlog=0)
 
-        # Without its target, the queue fills.
+        # With an empty file of targets, the queue fills.
         write_targets(self.targets)
         cluster.master.stop()
         cluster.start_master()
-        cluster.run_larder("bench", "--op", "put", "--size", "1", "--keys", count,
-                           "--prefix", "%s/%d-" % (self.bucket, len(self.receiver.posts)))
+        unused_prefix = f"{self.bucket}/{len(self.receiver.posts)}-"
+        cluster.run_larder("bench", "--op", "put", "--size", "1", "--keys", count, "--prefix", unused_prefix)
         wait_queue(cluster.master, "app", backlog=count)
 
         # The target returns. The benchmark's backlog can take longer than the usual limit.
-        began, total = cpu_seconds(cluster.master), len(self.receiver.accepted) + count
+        cpu_before = cpu_seconds(cluster.master)
+        events_before = len(self.receiver.accepted)
         write_targets(self.targets, app=self.receiver)
-        wait_for("the backlog arrives", lambda: len(self.receiver.accepted) >= total, within=600)
+        wait_for("the backlog arrives", lambda: len(self.receiver.accepted) >= events_before + count,
+                 within=600)
         wait_queue(cluster.master, "app", backlog=0, delivered=count)
-        events = self.receiver.accepted[total - count:]
-        return (cpu_seconds(cluster.master) - began) / count, events[-1].arrived - events[0].arrived
+
+        events = self.receiver.accepted[events_before:]
+        return Drain(cpu_seconds_per_event=(cpu_seconds(cluster.master) - cpu_before) / count,
+                     seconds=events[-1].arrived - events[0].arrived)
 
     @has_speed_limit
-    def test_latency_and_a_backlog(self):
-        cluster = self.notifying_store(*UNSYNCED, volume_options=UNSYNCED)
+    def test_an_event_arrives_within_a_second(self):
+        self.notifying_store(*UNSYNCED, volume_options=UNSYNCED)
+        count = 100 if ENFORCES_SPEED else 3
+
         delays = []
-        for number in range(100 if ENFORCES_SPEED else 3):
+        for number in range(count):
             self.put(str(number))
             stored = time.monotonic()
-            delays.append(self.receiver.wait(number + 1)[-1].arrived - stored)
+            events = self.receiver.wait(count=number + 1)
+            delays.append(events[-1].arrived - stored)
+
         speed_limit("seconds from a PUT's response to its event", max(delays), 1)
 
-        short, _ = self.measure_backlog(cluster, BACKLOG // 4)
-        long, _ = self.measure_backlog(cluster, BACKLOG)
-        speed_limit("CPU time per event, relative to a backlog a quarter as long", long / short, 1.5)
+    @has_speed_limit
+    def test_the_cost_of_an_event_does_not_grow_with_the_backlog(self):
+        cluster = self.notifying_store(*UNSYNCED, volume_options=UNSYNCED)
+
+        short = self.fill_and_drain_backlog(cluster, BACKLOG // 4)
+        long = self.fill_and_drain_backlog(cluster, BACKLOG)
+
+        ratio = long.cpu_seconds_per_event / short.cpu_seconds_per_event
+        speed_limit("CPU time per event, relative to a backlog a quarter as long", ratio, 1.5)
 
     @has_speed_limit
-    def test_a_receiver_with_one_worker(self):
-        count, seconds = (150, 1) if ENFORCES_SPEED else (10, 0.01)
-        worker = self.enterContext(ThreadPoolExecutor(1))
+    def test_a_receiver_with_one_worker_stays_busy_and_gets_few_repeats(self):
+        count = 150 if ENFORCES_SPEED else 10
+        seconds_per_event = 1 if ENFORCES_SPEED else 0.01
+        worker = self.enterContext(ThreadPoolExecutor(max_workers=1))
 
         def respond_slowly(_event):
-            worker.submit(time.sleep, seconds).result()
+            worker.submit(time.sleep, seconds_per_event).result()
             return 200
+
         cluster = self.notifying_store(status=respond_slowly)
 
         began = time.monotonic()
@@ -78,21 +101,34 @@ class Speed(NotificationTest):
             self.put(str(number))
         self.receiver.wait(count, seconds=300)
         wait_queue(cluster.master, "app", backlog=0, delivered=count)
-        speed_limit("seconds for a slow receiver's backlog", time.monotonic() - began, 1.1 * count * seconds)
+        elapsed = time.monotonic() - began
+
+        working_time = count * seconds_per_event
+        speed_limit("seconds for a slow receiver's backlog", elapsed, 1.1 * working_time)
         speed_limit("repeated events", len(self.receiver.posts) - count, 5)
 
     @has_speed_limit
-    def test_a_quick_receiver(self):
-        """`make bench` compares with a release that always sent 16 POSTs at once."""
+    def test_a_quick_receiver_gets_its_backlog_as_fast_as_from_release_1_1(self):
+        """That release always sent 16 POSTs at once. Only `make bench` builds it."""
         cluster = self.notifying_store(*UNSYNCED, volume_options=UNSYNCED)
-        current = earlier = cluster.master.argv[0]
+        current_program = cluster.master.argv[0]
         if ENFORCES_SPEED:
             build = run_command(ROOT + "/tools/internal/build-commit.sh", RELEASE_1_1)
-            earlier = build.stdout.strip() + "/larder-master"
+            earlier_program = build.stdout.strip() + "/larder-master"
+            rounds = 5
+        else:
+            earlier_program = current_program
+            rounds = 1
 
-        def seconds(program):
+        def seconds_with(program):
             cluster.master.argv[0] = program
-            return self.measure_backlog(cluster, BACKLOG // 20)[1]
-        ratios = [seconds(current) / seconds(earlier) for _ in range(5 if ENFORCES_SPEED else 1)]
+            return self.fill_and_drain_backlog(cluster, BACKLOG // 20).seconds
+
+        ratios = []
+        for _ in range(rounds):
+            current_seconds = seconds_with(current_program)
+            earlier_seconds = seconds_with(earlier_program)
+            ratios.append(current_seconds / earlier_seconds)
+
         speed_limit("time for a quick receiver's backlog, relative to 48906a19",
                     statistics.median(ratios), 1.2)
