@@ -17,11 +17,11 @@ class LateRedirects(ClusterTest):
         cluster.wait_idle()
         return location
 
-    def test_the_file_of_a_put_that_has_not_succeeded(self):
+    def test_the_file_of_a_put_that_has_not_succeeded_is_not_served(self):
         cluster = self.new_cluster(volumes=2, master_options=["--min-replicas", "2"])
         location = self.redirect_then_delete(cluster)
         volume = cluster.volume_of(location)
-        other, = set(cluster.volumes) - {volume}
+        (other,) = set(cluster.volumes) - {volume}
 
         # The PUT needs both volumes, so it cannot succeed while one of them is paused.
         other.pause()
@@ -30,6 +30,7 @@ class LateRedirects(ClusterTest):
             cluster.master.kill()
         other.kill()
 
+        # The file has the name in the old redirect, but not its MD5.
         self.expect(fetch("GET", location, follow=False), 302, 404)
 
     def test_a_newer_object_is_found_through_the_master(self):
@@ -37,5 +38,7 @@ class LateRedirects(ClusterTest):
         location = self.redirect_then_delete(cluster)
         self.expect(cluster.put("/k", "newer"), 201)
 
-        self.assertNotEqual(fetch("GET", location, follow=False).status, 200)
+        # The volume does not serve the newer file itself, but the client reaches it by following redirects.
+        response = fetch("GET", location, follow=False)
+        self.assertNotEqual(response.status, 200)
         wait_for("the volume refers to its master", lambda: fetch("GET", location).body == b"newer")

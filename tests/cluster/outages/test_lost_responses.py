@@ -1,8 +1,7 @@
 """A change whose response is lost is not sent again, because it could destroy a newer object.
 
 A LossyRelay stands in front of a master, and loses the first request that begins with a given text, or the
-response to that request. Its `count` is the number of such requests that it has seen. assert_object() checks an
-object's content.
+response to that request. Its `count` is the number of such requests that it has seen.
 """
 import contextlib
 import socket
@@ -16,15 +15,18 @@ from harness import Cluster, ClusterTest, Raw, fetch
 from histories import versioning
 from lossy_relay import LossyRelay
 from masters import have_etcd
-from s3 import S3Test, delete_document, text, with_endpoint
+from s3 import MIB, S3Test, delete_document, text, with_endpoint
 from s3_stores import S3Masters, ShardedS3Test
 from tcp_relay import LoopbackServer
 
-UNKNOWN = "may or may not have been made"
+UNKNOWN_OUTCOME = "may or may not have been made"
 BAD_GATEWAY = b"HTTP/1.1 502 Bad Gateway\r\nContent-Length: 0\r\n\r\n"
 
 
 class CommandTest(S3Test):
+    """Each test has a new bucket with the object `self.object_key`, whose content is "old". The local
+    directory `self.folder` has a file of the same name."""
+
     @classmethod
     def setUpClass(cls):
         cls.cluster = Cluster(**with_endpoint("--overwrite", volumes=1))
@@ -32,74 +34,101 @@ class CommandTest(S3Test):
     def setUp(self):
         self.use_new_bucket(self.cluster.master)
         self.relay = self.enterContext(LossyRelay(self.cluster.port))
-        self.name = self.bucket + "/key"
-        self.ok(self.s3.put(self.name, b"old"))
+        self.object_key = self.bucket + "/key"
+        self.ok(self.s3.put(self.object_key, b"old"))
 
-        self.folder = Path(self.cluster.path(self.bucket[1:]))
+        self.folder = Path(self.cluster.path(self.bucket.removeprefix("/")))
         self.folder.mkdir()
         (self.folder / "key").write_bytes(b"from a file")
 
-    def through_relay(self, *args, **options):
+    def run_through_relay(self, *args, **options):
         return self.cluster.run_larder(*args, "-m", self.relay.url, **options)
 
-    def check_sent_once(self, method, *args, instead=b""):
-        """Runs `larder` with `args`, and loses the response to its request with this method. Another client
-        replaces the object meanwhile. The command gets `instead`, or only a closed connection."""
-        with self.subTest(args=args, instead=instead):
-            self.relay.lose_response(f"{method} {self.name}", instead=instead,
-                                     meanwhile=lambda: self.s3.put(self.name, b"newer"))
-            self.assertIn(UNKNOWN, self.through_relay(*args, exit_status=1).stderr)
-            self.assertEqual(self.relay.count, 1)
-            self.assert_object(self.name, b"newer")
+    def assert_sent_once(self, command, *, method, false_response=b""):
+        """Runs `larder`, and loses the response to its request with this method. Another client replaces
+        the object meanwhile. The command gets `false_response`, or only a closed connection."""
+        self.relay.lose_response(f"{method} {self.object_key}", instead=false_response,
+                                 meanwhile=lambda: self.s3.put(self.object_key, b"newer"))
 
-    def test_deletes(self):
-        self.check_sent_once("DELETE", "rm", self.name)
-        self.check_sent_once("DELETE", "rm", "-r", self.bucket)
-        self.check_sent_once("DELETE", "rm", "-r", self.bucket, instead=BAD_GATEWAY)
-        self.check_sent_once("UNLINK", "unlink", self.name)
-        self.check_sent_once("UNLINK", "unlink", "-r", self.bucket)
-        self.check_sent_once("DELETE", "mv", self.name, self.bucket + "/moved")
+        finished = self.run_through_relay(*command, exit_status=1)
 
-    def test_uploads_and_copies(self):
-        self.check_sent_once("PUT", "put", self.name, self.folder / "key")
-        self.check_sent_once("PUT", "put", "-r", self.folder, self.bucket)
-        self.check_sent_once("PUT", "sync", self.folder, self.bucket)
-        self.ok(self.s3.put(self.bucket + "/source", b"source"))
-        self.check_sent_once("PUT", "cp", self.bucket + "/source", self.name)
+        self.assertIn(UNKNOWN_OUTCOME, finished.stderr)
+        self.assertEqual(self.relay.count, 1)
+        self.assert_object(self.object_key, b"newer")
 
-    def test_undo_repeats_only_the_removal_of_a_marker(self):
+    def test_rm_deletes_once(self):
+        self.assert_sent_once(["rm", self.object_key], method="DELETE")
+
+    def test_a_recursive_rm_deletes_once(self):
+        self.assert_sent_once(["rm", "-r", self.bucket], method="DELETE")
+
+    def test_a_recursive_rm_does_not_retry_after_a_502_from_a_proxy(self):
+        self.assert_sent_once(["rm", "-r", self.bucket], method="DELETE", false_response=BAD_GATEWAY)
+
+    def test_unlink_unlinks_once(self):
+        self.assert_sent_once(["unlink", self.object_key], method="UNLINK")
+
+    def test_a_recursive_unlink_unlinks_once(self):
+        self.assert_sent_once(["unlink", "-r", self.bucket], method="UNLINK")
+
+    def test_mv_deletes_its_source_once(self):
+        self.assert_sent_once(["mv", self.object_key, self.bucket + "/moved"], method="DELETE")
+
+    def test_put_uploads_once(self):
+        self.assert_sent_once(["put", self.object_key, self.folder / "key"], method="PUT")
+
+    def test_a_recursive_put_uploads_once(self):
+        self.assert_sent_once(["put", "-r", self.folder, self.bucket], method="PUT")
+
+    def test_sync_uploads_once(self):
+        self.assert_sent_once(["sync", self.folder, self.bucket], method="PUT")
+
+    def test_cp_copies_once(self):
+        source = self.bucket + "/source"
+        self.ok(self.s3.put(source, b"source"))
+
+        self.assert_sent_once(["cp", source, self.object_key], method="PUT")
+
+    def test_undo_copies_an_old_version_once(self):
         self.ok(versioning(self.s3, self.bucket))
+        self.ok(self.s3.put(self.object_key, b"second"))
 
-        # Removing the same delete marker again is harmless.
-        self.expect(self.s3.delete(self.name), 204)
+        self.assert_sent_once(["undo", self.object_key], method="PUT")
+
+    def test_undo_repeats_the_removal_of_a_delete_marker(self):
+        """The request names the marker's version, so it cannot destroy a newer object."""
+        self.ok(versioning(self.s3, self.bucket))
+        self.expect(self.s3.delete(self.object_key), 204)
         self.relay.lose_response("DELETE ")
-        self.through_relay("undo", self.name)
-        self.assertEqual(self.relay.count, 2)
-        self.assert_object(self.name, b"old")
 
-        # Copying an old version again is not.
-        self.ok(self.s3.put(self.name, b"second"))
-        self.check_sent_once("PUT", "undo", self.name)
+        self.run_through_relay("undo", self.object_key)
+
+        self.assertEqual(self.relay.count, 2)
+        self.assert_object(self.object_key, b"old")
 
     def test_an_incomplete_upload_is_repeated(self):
-        data = bytes(16 << 20)  # This is more than the socket buffers hold.
+        data = bytes(16 * MIB)  # This is more than the socket buffers hold.
         (self.folder / "key").write_bytes(data)
-
         self.relay.lose_request("PUT ")
-        self.through_relay("put", "-r", self.folder, self.bucket)
+
+        self.run_through_relay("put", "-r", self.folder, self.bucket)
+
         self.assertEqual(self.relay.count, 2)
-        self.assert_object(self.name, data)
+        self.assert_object(self.object_key, data)
 
     def test_a_read_is_repeated(self):
-        self.relay.lose_response("GET " + self.name)
-        self.assertEqual(self.through_relay("get", self.name).stdout_bytes, b"old")
+        self.relay.lose_response("GET " + self.object_key)
+
+        finished = self.run_through_relay("get", self.object_key)
+
+        self.assertEqual(finished.stdout_bytes, b"old")
         self.assertGreater(self.relay.count, 1)
 
 
 class FailedDeleteTest(ClusterTest):
     """With its only volume down, the master changes the index, but cannot confirm the change on the disk."""
 
-    def test_a_delete_that_failed_after_taking_effect(self):
+    def test_rm_does_not_repeat_a_delete_that_failed_after_taking_effect(self):
         cluster = self.new_cluster(volumes=1, subvolumes=1)
         self.expect(cluster.put("/folder/key", b"old"), 201)
         cluster.volumes[0].stop()
@@ -107,10 +136,10 @@ class FailedDeleteTest(ClusterTest):
         relay = self.enterContext(LossyRelay(cluster.port))
         relay.count_requests("DELETE ")
         failed = cluster.run_larder("rm", "-r", "folder", "-m", relay.url, exit_status=1)
-        self.assertIn(UNKNOWN, failed.stderr)
+        self.assertIn(UNKNOWN_OUTCOME, failed.stderr)
         self.assertEqual(relay.count, 1)
 
-    def test_an_unlink_that_failed_after_taking_effect(self):
+    def test_an_unlink_that_failed_after_taking_effect_reports_an_unknown_outcome(self):
         cluster = self.new_cluster(volumes=1, subvolumes=1)
         self.expect(cluster.put("/key", b"old"), 201)
         cluster.volumes[0].stop()
@@ -124,10 +153,15 @@ class ClosingMaster(socketserver.BaseRequestHandler):
 
     def handle(self):
         with contextlib.suppress(OSError), self.request as tls:
-            method = tls.recv(1 << 16).partition(b" ")[0]
+            request = tls.recv(1 << 16)
+            # The cork holds the response back, so that it leaves together with the end of the session.
             tls.setsockopt(socket.IPPROTO_TCP, socket.TCP_CORK, 1)
-            tls.sendall(b"HTTP/1.1 204 No Content\r\n\r\n" if method == b"DELETE" else
-                        b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}")
+            if request.startswith(b"DELETE "):
+                tls.sendall(b"HTTP/1.1 204 No Content\r\n\r\n")
+            else:
+                tls.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: 2\r\n\r\n{}")
+
+            # End the session without waiting for the client's confirmation.
             tls.setblocking(False)
             tls.unwrap()
 
@@ -136,9 +170,9 @@ class ClosedConnectionTest(ClusterTest):
     def test_a_change_avoids_a_connection_that_was_closed(self):
         authority = Authority()
         master = self.enterContext(LoopbackServer(ClosingMaster, authority.issue()))
-        # The command fails, and with it the test, if it sends a DELETE on a connection that is already
-        # closed.
-        run_larder("rm", "--tls-ca", authority.cert, "-m", master.address, "a", "b", "c")
+
+        # A DELETE on a closed connection would get no response, and the command would fail.
+        run_larder("rm", "--tls-ca", authority.cert, "-m", master.address, "a", "b", "c", exit_status=0)
 
 
 class Forwarding:
@@ -148,7 +182,7 @@ class Forwarding:
         """Sends an S3 request that deletes `key`, and returns its response. The relay loses the response to
         the forwarded DELETE, and another client replaces the object meanwhile."""
         direct_url = f"http://127.0.0.1:{relay.target_port}{key}"
-        with Raw(self.s3.port, 60) as connection:
+        with Raw(self.s3.port, timeout=60) as connection:
             # This PUT leaves the master's thread with a connection to reuse.
             connection.send(self.s3.request_head("PUT", key, b"old") + b"old")
             self.ok(connection.answer())
@@ -161,10 +195,10 @@ class Forwarding:
         self.assertEqual(fetch("GET", direct_url).body, b"newer")
         return response
 
-    def check_delete(self, relay, key):
+    def assert_delete_is_forwarded_once(self, relay, key):
         response = self.lose_forwarded_delete(relay, key, "DELETE", key)
         self.assert_s3_error(response, 503, "ServiceUnavailable")
-        self.assertIn(UNKNOWN, text(response, "Message"))
+        self.assertIn(UNKNOWN_OUTCOME, text(response, "Message"))
 
 
 @unittest.skipUnless(have_etcd(), "needs etcd")
@@ -173,33 +207,40 @@ class LeaderTest(Forwarding, S3Test):
         cluster = S3Masters(masters=1, etcds=1, volumes=1, subvolumes=1, start=False)
         self.addCleanup(self._close, cluster)
         relay = self.enterContext(LossyRelay(cluster.master.port))
-        cluster.master.argv += ["--advertise", relay.address]
+        cluster.master.argv += ["--advertise", relay.address]  # Followers reach the leader at this address.
         cluster.volumes[0].start()
         cluster.start_master()
 
         follower = cluster.add_master().start()
         cluster.wait_master_ready()
         self.use_new_bucket(follower)
-        self.check_delete(relay, self.bucket + "/key")
+
+        self.assert_delete_is_forwarded_once(relay, self.bucket + "/key")
 
 
 class ShardTest(Forwarding, ShardedS3Test):
-    def test_a_shard_gets_a_delete_once(self):
-        store = self.sharded(1)
-        shard = store.new_shard([])
-        relay = self.enterContext(LossyRelay(shard.port))
-        shard.argv += ["--advertise", relay.address]
-        shard.start()
+    """The first shard has the S3 endpoint. It reaches the owner of `self.remote_key` through `self.relay`."""
+
+    def setUp(self):
+        store = self.sharded(shards=1)
+        second_shard = store.new_shard(options=[])
+        self.relay = self.enterContext(LossyRelay(second_shard.port))
+        second_shard.argv += ["--advertise", self.relay.address]
+        second_shard.start()
         store.wait_settled()
+        self.remote_key = store.key_of(second_shard, prefix=self.bucket + "/k")
 
-        keys_of_shard = self.keys_at(2, [1, 2])  # Of the shards 1 and 2, the second owns these keys.
-        self.check_delete(relay, next(keys_of_shard))
+    def test_a_shard_gets_a_delete_once(self):
+        self.assert_delete_is_forwarded_once(self.relay, self.remote_key)
 
-        # The same applies to a key in a DeleteObjects request.
-        key = next(keys_of_shard)
-        batch = delete_document([key.removeprefix(self.bucket + "/")])
-        response = self.lose_forwarded_delete(relay, key, "POST", self.bucket, batch, delete="")
-        self.assertIn(UNKNOWN, text(self.ok(response), "Error/Message"))
+    def test_a_shard_gets_a_delete_from_a_batch_once(self):
+        batch = delete_document([self.remote_key.removeprefix(self.bucket + "/")])
+
+        response = self.lose_forwarded_delete(self.relay, self.remote_key, "POST", self.bucket, batch,
+                                              delete="")
+
+        self.ok(response)
+        self.assertIn(UNKNOWN_OUTCOME, text(response, "Error/Message"))
 
 
 if __name__ == "__main__":

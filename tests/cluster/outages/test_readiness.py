@@ -2,6 +2,7 @@
 
 A write that arrives a moment earlier waits, and is not refused.
 """
+import itertools
 import os
 import threading
 import unittest
@@ -14,17 +15,9 @@ from waiting import wait_for
 ROUNDS = int(os.environ.get("CLUSTER_ROUNDS") or (4 if SMALL else 10))
 
 
-def restart_and_write(test, cluster, round_number):
-    """Stops or kills the master, alternately. Then restarts it, and writes as soon as it is ready."""
-    if round_number % 2:
-        cluster.master.kill()
-    else:
-        cluster.master.stop()
+def start_and_write_as_soon_as_ready(test, cluster, folder):
+    """Starts the master, and checks that its first three objects get all their replicas."""
     cluster.master.start(wait=False)
-    write_when_ready(test, cluster, round_number)
-
-
-def write_when_ready(test, cluster, folder):
     wait_for("the master is ready", lambda: fetch("GET", cluster.url + "/admin/ready").status == 200,
              every=0.002, ignoring=OSError)
 
@@ -32,6 +25,15 @@ def write_when_ready(test, cluster, folder):
         key = f"/ready/{folder}/{number}"
         test.expect(fetch("PUT", cluster.key_url(key), b"value"), 201)
         test.assertEqual(len(cluster.record(key)["volumes"]), cluster.replicas)
+
+
+def restart_repeatedly(test, cluster, rounds):
+    """Alternates between a clean stop and a crash, and writes after each start."""
+    ways_to_end = itertools.cycle([cluster.master.stop, cluster.master.kill])
+    for round_number in range(rounds):
+        end_master = next(ways_to_end)
+        end_master()
+        start_and_write_as_soon_as_ready(test, cluster, folder=round_number)
 
 
 class ReadyTest(ClusterTest):
@@ -49,17 +51,17 @@ class ReadyTest(ClusterTest):
             if response.status != 201:
                 refusals.append((key, response))
 
-    def test_writes_through_restarts(self):
+    def test_no_write_is_refused_or_under_replicated_around_a_restart(self):
         cluster = self.new_cluster(volumes=4, replicas=3)
-        refusals, ending = [], threading.Event()
+        refusals = []
+        ending = threading.Event()
         writers = [threading.Thread(target=self.keep_writing, args=(cluster, number, refusals, ending))
                    for number in range(4)]
         for writer in writers:
             writer.start()
 
         try:
-            for number in range(ROUNDS):
-                restart_and_write(self, cluster, number)
+            restart_repeatedly(self, cluster, ROUNDS)
         finally:
             ending.set()
             for writer in writers:
@@ -70,18 +72,15 @@ class ReadyTest(ClusterTest):
 
 @real_timeouts
 class MastersReadyTest(MastersTest):
-    def test_first_start_and_others(self):
+    def test_a_leader_writes_all_replicas_after_its_first_start_and_after_restarts(self):
         """A store accepts its first object only after it has claimed its disks, that is, recorded on each
         disk that the disk belongs to this store."""
         cluster = self.new_masters(masters=1, etcds=1, volumes=3, start=False)
         for volume in cluster.volumes:
             volume.start()
 
-        cluster.master.start(wait=False)
-        write_when_ready(self, cluster, "first")
-
-        for number in range(ROUNDS // 2):
-            restart_and_write(self, cluster, number)
+        start_and_write_as_soon_as_ready(self, cluster, folder="first")
+        restart_repeatedly(self, cluster, ROUNDS // 2)
 
 
 if __name__ == "__main__":

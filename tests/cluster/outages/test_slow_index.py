@@ -41,12 +41,16 @@ class SlowIndexTest(ClusterTest):
 
     def test_cached_keys_are_served_while_reads_hang(self):
         options = with_endpoint("--threads", "1", "--cache", "1M", "--sync", "none", volumes=1)
-        self.cluster = cluster = self.new_cluster(**options, volume_options=["--sync", "none"])
-        self.s3 = s3 = endpoint_of(cluster.master)
+        cluster = self.new_cluster(**options, volume_options=["--sync", "none"])
+        s3 = endpoint_of(cluster.master)
+        self.cluster = cluster
+        self.s3 = s3
         self.expect(s3.put("/bucket"), 200)
         self.expect(s3.put(CACHED, b"cached"), 200)
-        with ThreadPoolExecutor(8) as pool:
-            self.assertEqual(set(pool.map(lambda key: s3.put(key, b"old").status, KEYS)), {200})
+        with ThreadPoolExecutor(max_workers=8) as pool:
+            uploads = [pool.submit(s3.put, key, b"old") for key in KEYS]
+        for upload in uploads:
+            self.expect(upload.result(), 200)
 
         # Restart the master on a disk whose reads the test can delay.
         cluster.master.stop()
@@ -56,23 +60,42 @@ class SlowIndexTest(ClusterTest):
         cluster.settle()
         self.read_cached_key()
 
+        # Every 50th key is in another block of the index, so a request for it must read from the disk.
+        uncached_keys = iter(KEYS[50::50])
+
         # One slow read shows the master that the disk is slow.
-        self.disk.delay(500)
-        self.expect(self.native_request("GET", KEYS[50]), 302)
+        self.disk.delay(milliseconds=500)
+        self.expect(self.native_request("GET", next(uncached_keys)), 302)
 
-        # Each request has a key in another block of the index, so it must read from the disk.
-        self.expect(self.with_hanging_reads(self.native_request, "GET", KEYS[100]), 302)
-        self.assertEqual(self.with_hanging_reads(s3.get, KEYS[150]).body, b"old")
-        self.expect(self.with_hanging_reads(s3.get, "/bucket/missing"), 404)
-        self.expect(self.with_hanging_reads(s3.put, KEYS[200], b"new"), 200)
-        self.expect(self.with_hanging_reads(s3.put, KEYS[250], b"new", {"If-Match": '"other"'}), 412)
-        self.expect(self.with_hanging_reads(s3.copy, KEYS[300], KEYS[350]), 200)
-        self.expect(self.with_hanging_reads(s3.delete, KEYS[400]), 204)
-        self.expect(self.with_hanging_reads(self.native_request, "DELETE", KEYS[450]), 204)
-        # Without --overwrite, the native API refuses to replace an object.
-        self.expect(self.with_hanging_reads(self.native_request, "PUT", KEYS[500], b"new"), 403)
+        # Reads do not hold up the cached key.
+        response = self.with_hanging_reads(self.native_request, "GET", next(uncached_keys))
+        self.expect(response, 302)
+        response = self.with_hanging_reads(s3.get, next(uncached_keys))
+        self.assertEqual(response.body, b"old")
+        response = self.with_hanging_reads(s3.get, "/bucket/missing")
+        self.expect(response, 404)
 
-        # The nine requests have really waited for the disk, with at least nine releases in all.
-        self.assertGreater(self.disk.releases, 8)
-        self.assertEqual(s3.get(KEYS[200]).body, b"new")
-        self.expect(s3.get(KEYS[400]), 404)
+        # Neither do an overwrite, a failed precondition and a copy.
+        overwritten_key = next(uncached_keys)
+        response = self.with_hanging_reads(s3.put, overwritten_key, b"new")
+        self.expect(response, 200)
+        response = self.with_hanging_reads(s3.put, next(uncached_keys), b"new", {"If-Match": '"other"'})
+        self.expect(response, 412)
+        response = self.with_hanging_reads(s3.copy, next(uncached_keys), next(uncached_keys))
+        self.expect(response, 200)
+
+        # Neither do deletes.
+        deleted_key = next(uncached_keys)
+        response = self.with_hanging_reads(s3.delete, deleted_key)
+        self.expect(response, 204)
+        response = self.with_hanging_reads(self.native_request, "DELETE", next(uncached_keys))
+        self.expect(response, 204)
+
+        # Without --overwrite, the native API refuses to replace an object, which it must look up first.
+        response = self.with_hanging_reads(self.native_request, "PUT", next(uncached_keys), b"new")
+        self.expect(response, 403)
+
+        # The nine requests have really waited for the disk, and the changes have taken effect.
+        self.assertGreaterEqual(self.disk.releases, 9)
+        self.assertEqual(s3.get(overwritten_key).body, b"new")
+        self.expect(s3.get(deleted_key), 404)
