@@ -1,15 +1,26 @@
 """A command that runs out of file descriptors says so."""
-from supervised import ServerTest, objects
+from supervised import ServerTest
 
 
 class FewDescriptors(ServerTest):
-    def test_the_cause_is_named(self):
-        store = self.local_machine()
-        store.start("a")
-        self.fill(store, objects(1))
+    def setUp(self):
+        self.store = self.local_machine()
+        self.store.start("a")
+        self.fill(self.store, {"/photos/0": b"content /photos/0"})
 
-        # Each limit lets the command start, but is too low for its work. fill() has stored photos/0.
-        for descriptors, command in (8, ["ls"]), (14, ["get", "photos/0"]), (14, ["verify"]):
-            with self.subTest(command):
-                store.prefix = ["prlimit", f"--nofile={descriptors}"]
-                self.assertIn("too many open files", store.run_larder(*command, exit_status=2).stderr)
+    def assert_names_the_cause(self, *command, descriptors):
+        """`descriptors` must let the command start, but be too few for its work."""
+        self.store.prefix = ["prlimit", f"--nofile={descriptors}"]  # The command runs under this program.
+
+        refusal = self.store.run_larder(*command, exit_status=2)
+
+        self.assertIn("too many open files", refusal.stderr)
+
+    def test_ls_names_the_cause(self):
+        self.assert_names_the_cause("ls", descriptors=8)
+
+    def test_get_names_the_cause(self):
+        self.assert_names_the_cause("get", "photos/0", descriptors=14)
+
+    def test_verify_names_the_cause(self):
+        self.assert_names_the_cause("verify", descriptors=14)

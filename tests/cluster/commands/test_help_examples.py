@@ -1,5 +1,4 @@
 """Checks the examples in the --help of every command and server."""
-import itertools
 import os
 import re
 import shlex
@@ -10,12 +9,19 @@ from harness import BIN, ClusterTest
 
 PROGRAMS = "larder", "larder-master", "larder-volume"
 WIDTH = 72  # A manual page has this much space for a command.
+SHELL_OPERATORS = "|", "&&", "<", ">"
+
+# An example consists of comment lines and then command lines, which are all indented by two spaces.
+COMMENT_LINE = r"  # .+\n"
+COMMAND_LINE = r"  [^# ].{,%d}\n" % (WIDTH - 1)
+ONE_TO_THREE_EXAMPLES = rf"\A(({COMMENT_LINE})+({COMMAND_LINE})+){{1,3}}\Z"
 
 
 def commands():
-    """Returns the first words of each server's and each command's line."""
+    """Returns the words that start each server and each command, such as ["larder", "put"]."""
     names = re.findall(r"(?m)^  ([a-z][a-z-]*) +\S", run_larder("help").stdout)
-    return [["larder-master"], ["larder-volume"], *(["larder", name] for name in names if name != "help")]
+    subcommands = [["larder", name] for name in names if name != "help"]
+    return [["larder-master"], ["larder-volume"], *subcommands]
 
 
 def ask_for_help(program, *args):
@@ -32,38 +38,67 @@ def examples(command):
     return [line.strip() for line in example_lines(command) if not line.startswith("  # ")]
 
 
-def calls(example):
+def calls_in_line(line):
     """Returns the words of each call of larder in a line of shell, which may be a pipeline."""
-    words = shlex.shlex(example, posix=True, punctuation_chars=True)
+    words = shlex.shlex(line, posix=True, punctuation_chars=True)
     words.whitespace_split = True
-    parts = itertools.groupby(words, lambda word: word in ("|", "&&", "<", ">"))
-    found = (list(itertools.dropwhile(lambda word: word not in PROGRAMS, part)) for _, part in parts)
-    return [call for call in found if call]
+
+    calls = []
+    is_in_call = False
+    for word in words:
+        if word in SHELL_OPERATORS:
+            is_in_call = False
+        elif is_in_call:
+            calls[-1].append(word)
+        elif word in PROGRAMS:
+            calls.append([word])
+            is_in_call = True
+    return calls
+
+
+def calls_in_examples(command):
+    return [call for line in examples(command) for call in calls_in_line(line)]
+
+
+def with_empty_config_file(call):
+    """Replaces the value of --config, because the example's file does not exist here."""
+    words = list(call)
+    for position, word in enumerate(call[:-1]):
+        if word == "--config":
+            words[position + 1] = "/dev/null"
+    return words
 
 
 class Form(unittest.TestCase):
-    def test_every_command_has_explained_examples(self):
+    def test_every_command_has_one_to_three_explained_examples(self):
         # This fails if the pattern no longer finds the commands.
         self.assertGreater(len(commands()), 30)
+
         for command in commands():
             with self.subTest(command=command):
-                # There are one to three examples, each with a comment above it.
-                self.assertRegex("".join(line + "\n" for line in example_lines(command)),
-                                 r"\A((  # .+\n)+(  [^# ].{,%d}\n)+){1,3}\Z" % (WIDTH - 1))
-                # At least one example calls the command itself.
-                self.assertIn(command, [call[:len(command)] for line in examples(command)
-                                        for call in calls(line)])
+                text = "".join(line + "\n" for line in example_lines(command))
+                self.assertRegex(text, ONE_TO_THREE_EXAMPLES)
+
+    def test_every_command_is_called_in_its_own_examples(self):
+        for command in commands():
+            with self.subTest(command=command):
+                called = [call[:len(command)] for call in calls_in_examples(command)]
+                self.assertIn(command, called)
 
     def test_the_parser_accepts_every_example(self):
-        for call in (call for command in commands() for line in examples(command) for call in calls(line)):
-            with self.subTest(call=call):
-                # The parser checks the names of all options before --help, but reads a config file.
-                words = ["/dev/null" if before == "--config" else word
-                         for before, word in zip(["", *call], call)]
-                finished = ask_for_help(*words)
-                self.assertEqual(finished.stderr, "")
-                for option in re.findall(r" --(?:no-)?([\w-]+)", " ".join(call)):
-                    self.assertRegex(finished.stdout, r"(?m)^ +(-\w, )?--(no-)?%s( |$)" % option)
+        for command in commands():
+            for call in calls_in_examples(command):
+                with self.subTest(call=call):
+                    self.assert_parser_accepts(call)
+
+    def assert_parser_accepts(self, call):
+        # The parser checks the names of all options before --help, so the example need not run.
+        finished = ask_for_help(*with_empty_config_file(call))
+        self.assertEqual(finished.stderr, "")
+
+        # The help lists each option under the very name that the example uses.
+        for option in re.findall(r" --(?:no-)?([\w-]+)", " ".join(call)):
+            self.assertRegex(finished.stdout, rf"(?m)^ +(-\w, )?--(no-)?{option}( |$)")
 
 
 class AgainstAStore(ClusterTest):

@@ -17,13 +17,20 @@ from command_runner import run_larder
 from harness import BIN, ROOT, ClusterTest, fetch, free_port
 from timing import no_stalls
 
-CA, SECRET = Authority(), Secret()
+CA = Authority()
+SECRET = Secret()
 SECURE = CA.options() + SECRET.options
-# The commands use ACCOUNTS and LIMITED as their credentials. The master has both access keys.
-ACCOUNTS = file_with("reader pw read\n")
-LIMITED = file_with("gallery pw read /own/\n")
-ALL_ACCOUNTS = file_with("reader pw read\ngallery pw read /own/\n")
 S3_PORT = free_port()
+TO_S3_PORT = ("-m", f"https://127.0.0.1:{S3_PORT}", "--tls-ca", CA.cert)
+
+# The master has two access keys, which may only read. The commands get one of them in a file or in variables.
+ALL_ACCOUNTS = file_with("reader pw read\ngallery pw read /own/\n")
+READER_FILE = file_with("reader pw read\n")
+READER_VARIABLES = {"LARDER_ACCESS_KEY": "reader", "LARDER_SECRET_KEY": "pw"}
+GALLERY_FILE = file_with("gallery pw read /own/\n")
+
+# With these arguments, `larder bench` asks for one missing key.
+ONE_READ = ("--op", "missing", "-n", "1")
 
 
 class LocalConfig(ClusterTest):
@@ -70,24 +77,32 @@ class LocalConfig(ClusterTest):
         self.assertIn("there", self.run_locally("stat", key, *options, variables=variables).stdout)
 
     def test_the_file_of_a_server_is_refused_with_advice(self):
-        errors = self.run_locally("status", "--master", self.cluster.url, "--config", "server.conf",
-                                  exit_status=2).stderr
-        self.assertRegex(errors, r"dir: unknown option .* give --store DIR instead of --config")
+        refusal = self.run_locally("status", "--master", self.cluster.url, "--config", "server.conf",
+                                   exit_status=2)
 
-    def test_master_conf(self):
+        self.assertRegex(refusal.stderr, r"dir: unknown option .* give --store DIR instead of --config")
+
+    def test_master_conf_provides_the_address_the_ca_and_the_secret(self):
         self.configure_master()
+
         self.assert_has_full_access()
 
+    def test_the_advertised_address_is_used(self):
         # The listening port is closed, because a slow response would make the command continue there.
-        closed = free_port()
-        self.append_to("master.conf", "port = %d\nadvertise = localhost:%d\n" % (closed, self.cluster.port))
-        self.assertIn("https://localhost:", self.run_locally("rm", "absent", exit_status=1).stderr)
+        closed_port = free_port()
+        self.configure_master(f"port = {closed_port}\nadvertise = localhost:{self.cluster.port}\n")
+
+        refusal = self.run_locally("rm", "absent", exit_status=1)
+
+        self.assertIn("https://localhost:", refusal.stderr)
 
     def test_the_advertised_address_is_tried_first(self):
-        closed = free_port()
-        self.configure_master("port = %d\nadvertise = localhost:%d\n" % (closed, closed))
-        finished = self.run_locally("status", exit_status=1)
-        self.assertRegex(finished.stderr, "(?s)https://localhost:.*https://127.0.0.1:")
+        closed_port = free_port()
+        self.configure_master(f"port = {closed_port}\nadvertise = localhost:{closed_port}\n")
+
+        refusal = self.run_locally("status", exit_status=1)
+
+        self.assertRegex(refusal.stderr, "(?s)https://localhost:.*https://127.0.0.1:")
 
     def test_an_untouched_master_conf_does_not_hide_volume_conf(self):
         text = f"dir = /v\nmaster = 127.0.0.1:{self.cluster.port}\ntls-cert = /unread\n{self.security_lines}"
@@ -95,27 +110,52 @@ class LocalConfig(ClusterTest):
         (self.home / "volume.conf").write_text(text, encoding="utf-16", newline="\r\n")
         self.assert_has_full_access()
 
-    def test_server_conf_comes_first(self):
+    def test_server_conf_takes_precedence_over_master_conf(self):
         self.make_store()
-        self.append_to("master.conf", "port = %d\n" % free_port())
-        (self.home / "server.conf").write_text("dir = {0}/unmounted,{0}/disk\n".format(self.home))
+        self.append_to("master.conf", f"port = {free_port()}\n")
+        # The first directory does not exist, so the command must continue with the second.
+        (self.home / "server.conf").write_text(f"dir = {self.home}/unmounted,{self.home}/disk\n")
+
         self.assert_has_full_access()
 
-    @no_stalls  # A volume counts its master as inactive after one second.
-    def test_store_option(self):
+    @no_stalls
+    def test_the_store_option_takes_precedence_over_larder_master(self):
         self.make_store()
-        self.assert_has_full_access("--store", "disk", LARDER_MASTER="127.0.0.1:%d" % free_port())
+
+        self.assert_has_full_access("--store", "disk", LARDER_MASTER=f"127.0.0.1:{free_port()}")
+
+    @no_stalls
+    def test_larder_store_works_like_the_store_option(self):
+        self.make_store()
+
         self.assert_has_full_access(LARDER_STORE="disk")
 
-        # Only a request with the right CA and secret can learn that the volume is in use.
+    @no_stalls  # A volume counts its master as inactive after one second.
+    def test_rebuild_gets_the_ca_and_the_secret_from_the_store_option(self):
+        self.make_store()
+
         refusal = self.run_locally("rebuild", "--store", "disk", "--db", "index", "--volumes",
                                    self.cluster.names()[0], exit_status=1)
+
+        # Only a request with the right CA and secret can learn that the volume is in use.
         self.assertIn("in use by the master", refusal.stderr)
 
-        self.assertIn("has no client.conf", self.run_locally("ls", "--store", ".", exit_status=2).stderr)
+    @no_stalls
+    def test_the_store_option_needs_a_client_conf(self):
+        self.make_store()  # The store is in a subdirectory, which does not count.
+
+        refusal = self.run_locally("ls", "--store", ".", exit_status=2)
+
+        self.assertIn("has no client.conf", refusal.stderr)
+
+    @no_stalls
+    def test_the_store_option_can_be_combined_only_with_a_listed_master(self):
+        self.make_store()
+
         self.assert_has_full_access("--store", "disk", "-m", self.cluster.url)
-        refusal = self.run_locally("ls", "--store", "disk", "-m", f"localhost:{self.cluster.port}",
-                                   exit_status=2)
+
+        unlisted = f"localhost:{self.cluster.port}"
+        refusal = self.run_locally("ls", "--store", "disk", "-m", unlisted, exit_status=2)
         self.assertIn("only one", refusal.stderr)
 
     def test_a_listed_master_gets_the_local_ca_and_secret(self):
@@ -124,7 +164,7 @@ class LocalConfig(ClusterTest):
         for spelling in address, f"https://{address}", f"HTTPS://{address}/,":
             self.assert_has_full_access("-m", spelling)
         self.assert_has_full_access(LARDER_MASTER=address)
-        self.run_locally("bench", address, "--op", "missing", "-n", "1")
+        self.run_locally("bench", address, *ONE_READ)
 
     def test_one_unlisted_master_withholds_the_secret(self):
         self.configure_master()
@@ -136,72 +176,126 @@ class LocalConfig(ClusterTest):
         (self.home / "locked").touch(mode=0)
         self.configure_master(f"secret = {self.home}/locked\ntls-ca = {self.home}/locked\n")
         self.obey_file_modes()
-        account = {"LARDER_ACCESS_KEY": "reader", "LARDER_SECRET_KEY": "pw"}
 
+        # The user can read neither the CA nor the secret.
         refusal = self.run_locally("ls", exit_status=1)
         self.assertRegex(refusal.stderr, "sudo.*LARDER_TLS_CA.*LARDER_ACCESS_KEY")
-        self.assertNotIn("access key", self.run_locally("ls", variables=account, exit_status=1).output)
-        self.run_locally("ls", variables={"LARDER_TLS_CA": CA.cert, **account})
+
+        # With an access key, only the CA is missing.
+        refusal = self.run_locally("ls", variables=READER_VARIABLES, exit_status=1)
+        self.assertNotIn("access key", refusal.output)
+
+        self.run_locally("ls", variables={"LARDER_TLS_CA": CA.cert, **READER_VARIABLES})
 
     def test_ls_shows_what_an_ordinary_access_key_may_know(self):
         self.configure_master()
         self.run_locally("put", "own/kept")
         self.run_locally("put", "own/hidden%25")
         self.run_locally("unlink", "own/hidden%25")
-        ls = "ls", "--credentials", LIMITED, "own/"
 
-        result = self.run_locally(*ls, "-lh")
+        def ls_as_gallery(option):
+            return self.run_locally("ls", "--credentials", GALLERY_FILE, "own/", option)
+
         # 9dd4e461 begins the MD5 of "x". Dashes replace the generation and the number of replicas.
-        self.assertRegex(result.stdout, r"^live +- 9dd4e461\w+ +- +1B \S+ \S+ /own/kept\n$")
-        finished = self.run_locally(*ls, "--unlinked")
-        self.assertEqual((finished.stdout, finished.stderr), ("/own/hidden%25\n", ""))
-        unlinked = self.run_locally(*ls, "-ul").stdout
-        self.assertEqual(unlinked.split(), ["unlinked", "-", "-", "-", "/own/hidden%25"])
-        refusal = self.run_locally("ls", "--credentials", LIMITED, exit_status=1)
+        live = ls_as_gallery("-lh")
+        self.assertRegex(live.stdout, r"^live +- 9dd4e461\w+ +- +1B \S+ \S+ /own/kept\n$")
+
+        unlinked = ls_as_gallery("--unlinked")
+        self.assertEqual(unlinked.stdout, "/own/hidden%25\n")
+        self.assertEqual(unlinked.stderr, "")
+
+        unlinked_in_detail = ls_as_gallery("-ul")
+        self.assertEqual(unlinked_in_detail.stdout.split(), ["unlinked", "-", "-", "-", "/own/hidden%25"])
+
+    def test_an_access_key_for_one_bucket_is_told_to_name_it(self):
+        self.configure_master()
+
+        refusal = self.run_locally("ls", "--credentials", GALLERY_FILE, exit_status=1)
+
         self.assertIn("Name one of its buckets", refusal.stderr)
 
-    def test_confirm_clock_does_not_fail_over(self):
+    def make_store_whose_first_master_is_down(self):
+        """Returns the address of that master."""
         self.make_store()
         stopped = f"127.0.0.1:{free_port()}"
         (self.home / "disk/client.conf").write_text(
             f"master = https://{stopped},{self.cluster.url}\n{self.security_lines}")
-        self.assertIn(stopped, self.run_locally("confirm-clock", "--store", "disk", exit_status=1).stderr)
+        return stopped
 
+    def test_confirm_clock_does_not_fail_over(self):
+        stopped = self.make_store_whose_first_master_is_down()
+
+        refusal = self.run_locally("confirm-clock", "--store", "disk", exit_status=1)
+
+        self.assertIn(stopped, refusal.stderr)
+
+    def test_confirm_clock_needs_an_address_on_a_machine_without_a_master(self):
+        self.make_store_whose_first_master_is_down()
         # With an `advertise` that is not among the masters, this machine has only volumes.
         self.append_to("disk/client.conf", f"advertise = 127.0.0.1:{free_port()}\n")
-        self.assertIn("with -m", self.run_locally("confirm-clock", "--store", "disk", exit_status=2).stderr)
+
+        refusal = self.run_locally("confirm-clock", "--store", "disk", exit_status=2)
+        self.assertIn("with -m", refusal.stderr)
+
         finished = self.run_locally("confirm-clock", "--store", "disk", "-m", self.cluster.url)
         self.assertIn("now trusts", finished.stdout)
 
-    def test_nothing_local_is_used_for_an_unlisted_server(self):
+    def unlisted_url(self):
+        """Returns a URL of the running master that the files do not have."""
+        return f"https://localhost:{self.cluster.port}"
+
+    def test_the_local_ca_is_not_used_for_an_unlisted_master(self):
         self.configure_master()
-        url = f"https://localhost:{self.cluster.port}"
-        self.assertIn("certificate", self.run_locally("ls", "-m", url, exit_status=1).stderr)
-        refusal = self.run_locally("ls", "--tls-ca", CA.cert, exit_status=1, variables={"LARDER_MASTER": url})
+
+        refusal = self.run_locally("ls", "-m", self.unlisted_url(), exit_status=1)
+
+        self.assertIn("certificate", refusal.stderr)
+
+    def test_the_local_secret_is_not_sent_to_an_unlisted_master(self):
+        self.configure_master()
+
+        refusal = self.run_locally("ls", "--tls-ca", CA.cert, exit_status=1,
+                                   variables={"LARDER_MASTER": self.unlisted_url()})
+
         self.assertIn("401", refusal.stderr)
-        self.run_locally("bench", url, "--tls-ca", CA.cert, "--op", "missing", "-n", "1", exit_status=1)
-        self.run_locally("bench", "--op", "missing", "-n", "1")
+
+    def test_bench_sends_the_local_secret_only_to_a_listed_master(self):
+        self.configure_master()
+
+        self.run_locally("bench", self.unlisted_url(), "--tls-ca", CA.cert, *ONE_READ, exit_status=1)
+        self.run_locally("bench", *ONE_READ, exit_status=0)
+
+    def test_rebuild_does_not_send_the_local_secret_to_the_volumes_that_it_is_given(self):
+        self.configure_master()
+
         refusal = self.run_locally("rebuild", "--tls-ca", CA.cert, "--db", "index", "--volumes",
                                    self.cluster.names()[0], exit_status=1)
+
         self.assertIn("--secret", refusal.stderr)
 
-    def test_an_access_key_is_not_overridden(self):
+    def test_an_access_key_is_not_overridden_by_the_local_secret(self):
         self.configure_master()
-        self.run_locally("ls", "--credentials", ACCOUNTS)
-        refusal = self.run_locally("put", "k", exit_status=1,
-                                   variables={"LARDER_ACCESS_KEY": "reader", "LARDER_SECRET_KEY": "pw"})
+
+        self.run_locally("ls", "--credentials", READER_FILE)
+
+        refusal = self.run_locally("put", "k", variables=READER_VARIABLES, exit_status=1)
         self.assertIn("403", refusal.stderr)
 
     def test_a_missing_secret_is_named(self):
-        self.configure_master("secret = %s/gone\n" % self.home)
-        self.assertRegex(self.run_locally("ls", exit_status=1).stderr, "401.*/gone could not be read")
+        self.configure_master(f"secret = {self.home}/gone\n")
+
+        refusal = self.run_locally("ls", exit_status=1)
+
+        self.assertRegex(refusal.stderr, "401.*/gone could not be read")
 
     def test_an_unreadable_secret_is_named(self):
         (self.home / "secret").touch(mode=0)
-        self.configure_master("secret = %s/secret\n" % self.home)
+        self.configure_master(f"secret = {self.home}/secret\n")
         self.obey_file_modes()
-        finished = self.run_locally("status", exit_status=1)
-        self.assertRegex(finished.stderr, "401.*/secret could not be read.*sudo.*access key")
+
+        refusal = self.run_locally("status", exit_status=1)
+
+        self.assertRegex(refusal.stderr, "401.*/secret could not be read.*sudo.*access key")
 
     def test_the_console_does_not_get_the_secret(self):
         self.configure_master()
@@ -219,6 +313,7 @@ class LocalConfig(ClusterTest):
 
     def test_an_installed_command_finds_its_directory(self):
         self.configure_master()
+        # An installation names its configuration directory in the file share/larder/config-dir.
         prefix = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp")))
         (prefix / "share/larder").mkdir(parents=True)
         (prefix / "share/larder/config-dir").write_text("%s\n" % self.home)
@@ -228,17 +323,25 @@ class LocalConfig(ClusterTest):
         run_larder("put", self.key(), programs=prefix / "bin", variables={"LARDER_CONFIG_DIR": None},
                    data="x")
 
-    def test_the_s3_port_is_recognized(self):
-        port = free_port()
-        plain = self.new_cluster(volumes=1, subvolumes=1, master_options=["--s3", str(port)])
-        secure = ["-m", "https://127.0.0.1:%d" % S3_PORT, "--tls-ca", CA.cert]
+    def assert_commands_name_the_native_port(self, *options, native_port):
+        for line in "status", "ls", "put s3://b/k", "put b/k", "rm -r b", "verify", "console -p 0":
+            with self.subTest(line, options=options):
+                refusal = self.run_locally(*line.split(), *options, exit_status=2)
+                self.assertRegex(refusal.stderr, f"S3 port.*native port, {native_port}")
 
-        for native, options in ((plain.port, ["-m", "127.0.0.1:%d" % port]), (self.cluster.port, secure),
-                                (self.cluster.port, [*secure, "--credentials", ACCOUNTS]),
-                                (self.cluster.port, [*secure, *SECRET.options])):
-            for line in "status", "ls", "put s3://b/k", "put b/k", "rm -r b", "verify", "console -p 0":
-                with self.subTest(line, options=options):
-                    refusal = self.run_locally(*line.split(), *options, exit_status=2)
-                    self.assertRegex(refusal.stderr, "S3 port.*native port, %d" % native)
-        refusal = self.run_locally("bench", *secure, "-n", "1", "-c", "1", exit_status=1)
+    def test_the_s3_port_of_an_open_store_is_recognized(self):
+        s3_port = free_port()
+        plain = self.new_cluster(volumes=1, subvolumes=1, master_options=["--s3", str(s3_port)])
+
+        self.assert_commands_name_the_native_port("-m", f"127.0.0.1:{s3_port}", native_port=plain.port)
+
+    def test_the_s3_port_is_recognized_with_any_credentials(self):
+        no_credentials = []
+        for credentials in no_credentials, ["--credentials", READER_FILE], SECRET.options:
+            self.assert_commands_name_the_native_port(*TO_S3_PORT, *credentials,
+                                                      native_port=self.cluster.port)
+
+    def test_bench_recognizes_the_s3_port(self):
+        refusal = self.run_locally("bench", *TO_S3_PORT, "-n", "1", "-c", "1", exit_status=1)
+
         self.assertIn("S3 port", refusal.stdout)

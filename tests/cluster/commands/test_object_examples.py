@@ -1,4 +1,8 @@
-"""The examples in the --help of the commands for objects, buckets and access keys work as printed."""
+"""The examples in the --help of the commands for objects, buckets and access keys work as printed.
+
+`self.store` is a machine that runs `larder server`. The examples run in its working directory, in which
+`self.store / NAME` is a path.
+"""
 import os
 import re
 import subprocess
@@ -17,7 +21,9 @@ class Examples(ServerTest):
         self.env = {**os.environ, "LARDER_STORE": "data", "PATH": f"{BIN}:{os.environ['PATH']}"}
 
     def examples(self, command):
-        lines = re.findall(r"(?m)^  # .*\n  (.*)$", self.store.run_larder("help", command).output)
+        """Returns the command line below each comment in a command's help."""
+        help_text = self.store.run_larder("help", command).stdout
+        lines = re.findall(r"(?m)^  # .*\n  (.*)$", help_text)
         self.assertIn(len(lines), (1, 2, 3), command)
         return lines
 
@@ -26,7 +32,7 @@ class Examples(ServerTest):
             for line in self.examples(command):
                 run_command("bash", "-o", "pipefail", "-c", line, cwd=self.store.top, env=self.env)
 
-    def test_objects(self):
+    def test_the_examples_for_objects_work_one_after_another(self):
         (self.store / "photos").mkdir()
         (self.store / "photos/cat.jpg").write_text("cat")
         (self.store / "report.pdf").write_text("report")
@@ -39,32 +45,37 @@ class Examples(ServerTest):
         # The examples of `undo` need deleted objects.
         self.store.run_larder("rm", "docs/report.pdf", "docs/photos/cat.jpg")
         self.run_examples("undo", "rm")
-        self.assertEqual(self.store.run_larder("ls").output.split(),
+        self.assertEqual(self.store.run_larder("ls").stdout.split(),
                          ["/docs/final.pdf", "/docs/photos.tar.gz", "/docs/photos/cat.jpg"])
 
-    def test_watch(self):
+    def test_each_example_of_watch_reports_an_upload(self):
+        events = self.store / "events"
+
+        def reports_a_new_upload():
+            """Uploads at each attempt, because the watcher may not have connected yet."""
+            self.store.run_larder("put", "docs/new", data=b"new")
+            return "/docs/new" in events.read_text()
+
         for line in self.examples("watch"):
-            with open(self.store / "events", "w") as events:
+            with open(events, "w") as output:
                 watcher = subprocess.Popen(line.split(), cwd=self.store.top, env=self.env,
-                                           stdin=subprocess.DEVNULL, stdout=events, stderr=events)
-            self.addCleanup(watcher.wait)
-            self.addCleanup(watcher.kill)
+                                           stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+            try:
+                wait_for(f"{line!r} reports an upload", reports_a_new_upload)
+            finally:
+                watcher.kill()
+                watcher.wait()
 
-            def reports_a_change():
-                self.store.run_larder("put", "docs/new", data=b"new")
-                return "/docs/new" in (self.store / "events").read_text()
-            wait_for(line, reports_a_change)
-            watcher.kill()
-
-    def test_access_keys(self):
+    def test_the_examples_of_key_add_access_keys(self):
         # The first access key makes the store restart, and print its banner for the second time.
         self.store.run_larder("key", "add", "admin", "--permissions", "keys")
-        self.store.await_banner(2)
+        self.store.await_banner(count=2)
         self.store.catch_up()
 
         self.run_examples("key")
+
         listed = self.store.run_larder("key", "list").stdout
-        # The examples have added these two access keys.
+        # The columns are the name, the permissions, the expiry and the prefix.
         self.assertRegex(listed, r"\ngallery +read,write +never +/docs/\n")
         self.assertRegex(listed, r"\nauditor +read +\d{4}-")
 
