@@ -16,9 +16,14 @@ LOG = base64_of(b"/larder/log/")
 
 
 def appends_to_log(request):
-    operations = json.loads(request.body).get("success", []) if request.path.endswith("/txn") else []
-    return any("put" in kind.lower() and LOG in json.dumps(arguments)
-               for operation in operations for kind, arguments in operation.items())
+    """Returns whether a request to etcd is a transaction that writes an entry of the log."""
+    if not request.path.endswith("/txn"):
+        return False
+    for operation in json.loads(request.body).get("success", []):
+        for kind, arguments in operation.items():
+            if "put" in kind.lower() and LOG in json.dumps(arguments):
+                return True
+    return False
 
 
 class EtcdRelay(HttpRelay):
@@ -35,27 +40,32 @@ class EtcdRelay(HttpRelay):
 
 
 class UnconfirmedLeaderTest(MastersTest):
-    def test_it_does_not_report_a_missing_key(self):
+    def test_a_replaced_leader_does_not_report_a_new_key_as_absent(self):
         cluster = self.new_masters(masters=2, master_options=["--session-ttl", "10m"])
-        successor, old = cluster.writer(), cluster.followers()[0]
+        successor = cluster.writer()
+        [old_leader] = cluster.followers()
+
         # Both masters stop with the same index, so either can become the leader.
         self.wait_same(cluster)
-        old.stop()
+        old_leader.stop()
         successor.stop()
 
         # One master becomes the leader, but the relay cuts it off from etcd before its first commit.
         relay = self.enterContext(EtcdRelay(cluster.etcds[0].address))
-        old.argv[old.argv.index("--cluster") + 1] = relay.url
-        with racing():  # Its term is never confirmed.
-            old.start()
-        self.addCleanup(old.kill)  # It would keep retrying the append until its lease ends.
+        old_leader.argv[old_leader.argv.index("--cluster") + 1] = relay.url
+        with racing():  # The harness must not wait for this term, which is never confirmed.
+            old_leader.start()
+        self.addCleanup(old_leader.kill)  # It would keep retrying the append until its lease ends.
         wait_for("the term has begun", lambda: relay.refuses)
 
-        # Its successor stores a key, which the former leader must not report as absent.
+        # Its lease is revoked, and its successor stores a key.
         _, leadership = cluster.etcd("kv/range", key=base64_of(b"/larder/writer"))
         status, _ = cluster.etcd("lease/revoke", ID=leadership["kvs"][0]["lease"])
         self.assertEqual(status, 200)
-        with racing():  # The old leader can never learn of this one.
+        with racing():  # The old leader can never learn of its successor.
             successor.start()
         cluster.put_soon(successor, "/new", "value", seconds=60)
-        self.expect(fetch("DELETE", old.url + "/new", follow=False, timeout=60 * SLOW), 503)
+
+        # The old leader's index lacks the key, but a 404 would be wrong.
+        response = fetch("DELETE", old_leader.url + "/new", follow=False, timeout=60 * SLOW)
+        self.expect(response, 503)

@@ -5,6 +5,7 @@ address. The master runs with its own host name and /etc/hosts, in which "known"
 "elsewhere" is not.
 """
 import unittest
+from pathlib import Path
 
 from masters import Masters, base64_of, have_etcd
 from namespaces import NetworkTest
@@ -13,34 +14,39 @@ from waiting import wait_for
 
 @unittest.skipUnless(have_etcd(), "needs etcd")
 class WildcardTest(NetworkTest):
-    def test_the_published_address(self):
+    def published_host(self, *, listen, hostname):
+        """Restarts a master with this --listen and host name, and returns the host that it publishes.
+        Also checks that the master removes a position that an earlier release left under the wildcard."""
         cluster = Masters(masters=1, etcds=1, volumes=1)
         self.addCleanup(cluster.close)
-        hosts = cluster.path("hosts")
-        with open(hosts, "w") as file:
-            file.write("127.0.0.1 localhost\n127.0.1.1 known\n10.9.0.77 elsewhere\n")
-        master = cluster.masters[0]
-        argv = master.argv
+        [master] = cluster.masters
+        master.stop()
 
-        # The master publishes its host name if that name leads to this machine, and otherwise an address.
-        cases = [
-            # --listen, the host name, the published host
-            ("*", "known", "known"),
-            ("0.0.0.0", "elsewhere", "127.0.0.1"),
-            ("::0", "known", "known"),
-        ]
-        for listen, hostname, expected in cases:
-            # An earlier release has left its position in etcd under the wildcard address.
-            former_address = ("[%s]:%d" if ":" in listen else "%s:%d") % (listen, master.port)
-            position_key = base64_of(b"/larder/positions/" + former_address.encode())
-            master.stop()
-            cluster.etcd("kv/put", key=position_key, value=base64_of(b"0"))
+        wildcard = f"[{listen}]" if ":" in listen else listen
+        former_position = base64_of(f"/larder/positions/{wildcard}:{master.port}".encode())
+        cluster.etcd("kv/put", key=former_position, value=base64_of(b"0"))
 
-            master.argv = ["unshare", "--uts", "--mount", "sh", "-ec",
-                           f'hostname {hostname}; mount --bind {hosts} /etc/hosts; exec "$@"', "sh",
-                           *argv, "--listen", listen]
-            master.start()
+        hosts = Path(cluster.path("hosts"))
+        hosts.write_text("127.0.0.1 localhost\n127.0.1.1 known\n10.9.0.77 elsewhere\n")
+        script = f'hostname {hostname}; mount --bind {hosts} /etc/hosts; exec "$@"'
+        master.argv = ["unshare", "--uts", "--mount", "sh", "-ec", script, "sh",
+                       *master.argv, "--listen", listen]
+        master.start()
+        host, _, port = cluster.state(master)["address"].rpartition(":")
 
-            self.assertEqual(cluster.state(master)["address"], f"{expected}:{master.port}")
-            wait_for("the former position is gone",
-                     lambda key=position_key: "kvs" not in cluster.etcd("kv/range", key=key)[1])
+        def former_position_is_gone():
+            _, found = cluster.etcd("kv/range", key=former_position)
+            return "kvs" not in found
+
+        wait_for("the former position is gone", former_position_is_gone)
+        self.assertEqual(port, str(master.port))
+        return host
+
+    def test_a_host_name_that_leads_to_this_machine_is_published(self):
+        self.assertEqual(self.published_host(listen="*", hostname="known"), "known")
+
+    def test_the_host_name_is_also_published_for_the_ipv6_wildcard(self):
+        self.assertEqual(self.published_host(listen="::0", hostname="known"), "known")
+
+    def test_an_address_is_published_if_the_host_name_leads_elsewhere(self):
+        self.assertEqual(self.published_host(listen="0.0.0.0", hostname="elsewhere"), "127.0.0.1")

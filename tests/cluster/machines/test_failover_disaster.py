@@ -1,7 +1,8 @@
 """`larder server --sole-master` continues a store that has lost its quorum for good.
 
 That is called a takeover. The status calls the machine's index "restored" until `larder verify --repair` has
-reconciled it with the disks. await_sole() waits until its first argument has the only master.
+reconciled it with the disks. run() runs `larder server` until it exits, and returns its output. await_sole()
+waits until its first argument has the only master.
 
 start_cluster() starts three machines, each with the disk "a", and stores /photos/0 to /photos/4. Machine N is
 storeN at 10.9.0.N, with its master on port 3000 and its first volume on 3001. `self.stored` has the objects
@@ -18,20 +19,20 @@ from waiting import wait_for
 
 
 class SoleMaster(FailoverTest):
-    def test_is_refused_while_the_store_works(self):
+    def test_a_takeover_is_refused_while_the_store_works(self):
         first, second, third = self.start_cluster()
-
         third.stop()
-        self.assertIn("responds, and has an index",
-                      third.run("a", "--sole-master", "--replicas", "1", status=1))
+
+        refusal = third.run("a", "--sole-master", "--replicas", "1", status=1)
+        self.assertIn("responds, and has an index", refusal)
 
         # The option is not accepted in a file, where it would apply at every start.
         (third / "server.conf").write_text("sole-master\n")
         self.assert_refused(third, ["a", "--config", "server.conf"], "on the command line, once", status=2)
 
+        # The machine rejoins, and the refused --replicas 1 has had no effect.
         third.start("a")
         self.await_cluster(first, second, third)
-        # The refused --replicas 1 has had no effect.
         self.assertEqual(status(third)["replicas"], 3)
 
     @real_timeouts
@@ -40,14 +41,14 @@ class SoleMaster(FailoverTest):
         first, second, third = self.start_cluster()
 
         # The third machine's index is copied before the later writes.
-        third.catch_up()
+        third.catch_up()  # Its index now has every change so far.
         third.stop()
         for name in ("index", "etcd"):
             shutil.copytree(third / "a" / name, third / name)
         third.start("a")
         self.await_cluster(first, second, third)
         self.stored |= self.fill(first, objects(5, "/later/"))
-        self.await_replicas(third, "a", self.stored)
+        self.await_replicas(third, disks=["a"], keys=self.stored)
 
         # All machines die, and the third is left with that older index.
         for machine in (first, second, third):
@@ -57,13 +58,14 @@ class SoleMaster(FailoverTest):
             (third / name).rename(third / "a" / name)
 
         # It takes over, but is not ready until its index is reconciled with its disk.
-        self.assertIn("may lack the latest writes",
-                      third.run("a", "--sole-master", "--replicas", "1", "--setup-only"))
+        warning = third.run("a", "--sole-master", "--replicas", "1", "--setup-only")
+        self.assertIn("may lack the latest writes", warning)
         with racing():  # The index must be distrusted from the first moment.
             third.start("a")
         self.assertFalse(status(third)["ready"])
-        self.expect(third.request("GET", "/later/0"), 200, 503)
+        self.expect(third.request("GET", "/later/0"), 200, 503)  # The index lacks the key, but 404 is wrong.
 
+        # The repair finds the later objects on the disk, and the other machines are given up.
         lost = ("10.9.0.1:3001", "10.9.0.2:3001")
         third.run_larder("verify", "--repair", "--without", ",".join(lost), exit_status=ANY)
         for volume in lost:
@@ -76,8 +78,9 @@ class SoleMaster(FailoverTest):
         self.await_sole(third, first)
         self.assert_serves(third)
 
-    def test_every_index_is_lost(self):
-        first, second, third = machines = self.start_cluster()
+    def test_a_takeover_rebuilds_the_index_if_every_index_is_lost(self):
+        machines = self.start_cluster()
+        first, second, third = machines
         for machine in machines:
             machine.stop()
         for machine in machines:
@@ -87,9 +90,10 @@ class SoleMaster(FailoverTest):
         # Two machines start as usual, and the one with --sole-master rebuilds the index.
         first.launch("a")
         third.launch("a")
-        for machine in (first, third):
-            wait_for("the master runs", lambda machine=machine: "master" in machine.parts(), ignoring=OSError)
-        self.assertIn("Rebuilding the index", second.start("a", "--sole-master"))
+        wait_for("the first master runs", lambda: "master" in first.parts(), ignoring=OSError)
+        wait_for("the third master runs", lambda: "master" in third.parts(), ignoring=OSError)
+        banner = second.start("a", "--sole-master")
+        self.assertIn("Rebuilding the index", banner)
 
         # The cluster forms again, with all objects.
         for machine in (first, third):
@@ -98,14 +102,15 @@ class SoleMaster(FailoverTest):
         self.assert_serves(first)
 
     @real_timeouts
-    def test_all_addresses_change(self):
-        first, second, third = machines = self.start_cluster()
+    def test_a_takeover_restores_the_cluster_after_all_addresses_have_changed(self):
+        machines = self.start_cluster()
+        first, second, third = machines
         # The roster is the store's list of its machines. Its number `log` rises when a takeover begins a new
         # history.
         old_log = roster(first)["log"]
-        for number, machine in enumerate(machines):
+        for machine, new_address in ((first, "10.9.0.11"), (second, "10.9.0.12"), (third, "10.9.0.13")):
             machine.stop()
-            self.move(machine, f"10.9.0.{11 + number}")
+            self.move(machine, new_address)
 
         # One machine takes over, and the others join with its new token.
         third.launch("a", "--sole-master")
@@ -117,10 +122,10 @@ class SoleMaster(FailoverTest):
         for machine in machines:
             machine.await_banner()
 
-        def reconcile():
+        def try_to_reconcile():
             third.run_larder("verify", "--repair", exit_status=ANY)
             return not status(third)["restored"]
 
-        wait_for("the index is reconciled", reconcile, every=0.1, ignoring=OSError)
+        wait_for("the index is reconciled", try_to_reconcile, every=0.1, ignoring=OSError)
         self.await_cluster(*machines)
         self.assert_serves(first)

@@ -7,11 +7,13 @@ either set aside (renamed to volume.old-TIME) and refilled, or refused, which th
 start_cluster() starts three machines, each with the disk "a", and stores /photos/0 to /photos/4. Machine N is
 storeN at 10.9.0.N, with its master on port 3000 and its first volume on 3001. `self.stored` has the objects
 that the store must have. assert_serves() writes one more object through a machine, and reads them all back.
+holds() returns the keys of which a disk has a replica.
 """
 import itertools
 import json
 import shutil
 import signal
+from functools import partial
 
 from command_runner import ANY
 from failover import FailoverTest, status
@@ -21,6 +23,9 @@ from timing import real_timeouts
 from waiting import wait_for
 
 REFUSAL = "has files from before the store"
+FIRST_VOLUME = "10.9.0.1:3001"
+SECOND_VOLUME = "10.9.0.2:3001"
+LOST_VOLUMES = f"{FIRST_VOLUME},{SECOND_VOLUME}"
 
 
 def await_volumes_up(machine):
@@ -36,15 +41,17 @@ def object_files(machine, name="volume"):
 
 
 class Returns(FailoverTest):
-    def delete(self, machine, keys):
+    def delete_stored(self, machine, keys):
+        """Deletes the objects from the store and from `self.stored`."""
         for key in keys:
-            self.soon(lambda key=key: machine.request("DELETE", key), 204)
+            self.soon(partial(machine.request, "DELETE", key), 204)
             del self.stored[key]
 
     def assert_has_only_stored(self, machine):
         self.assert_serves(machine)
-        self.assertEqual(machine.admin("status")["restored"], False)
-        listed = json.loads(self.expect(machine.request("GET", "/?list"), 200).body)["keys"]
+        self.assertIs(machine.admin("status")["restored"], False)
+        listing = self.expect(machine.request("GET", "/?list"), 200)
+        listed = json.loads(listing.body)["keys"]
         self.assertEqual(sorted(listed), sorted(self.stored))
 
     def await_refusal(self, machine, volume):
@@ -71,20 +78,21 @@ class Returns(FailoverTest):
         first, second, third = self.start_cluster(*machines)
         third.stop()
         self.assert_serves(first)
-        keys = map("/last{}".format, itertools.count())
 
-        def write():
+        def try_to_write():
             """Uses a new key each time, because a failed attempt changes the name of the key's next file."""
-            key = next(keys)
-            return first.request("PUT", key, b"last").status == 201 and key
+            key = f"/last{next(attempts)}"
+            response = first.request("PUT", key, b"last")
+            return key if response.status == 201 else None
 
         # The third machine misses a write, and takes over when the others have died.
-        last_key = wait_for("the write is acknowledged", write, every=0.1, ignoring=OSError)
+        attempts = itertools.count()
+        last_key = wait_for("the write is acknowledged", try_to_write, every=0.1, ignoring=OSError)
         for machine in (first, second):
             machine.stop(signal.SIGKILL)
         third.run("a", "--sole-master", "--replicas", "1", "--setup-only")
         third.start("a")
-        third.run_larder("verify", "--repair", "--without", "10.9.0.1:3001,10.9.0.2:3001", exit_status=ANY)
+        third.run_larder("verify", "--repair", "--without", LOST_VOLUMES, exit_status=ANY)
 
         # The others return. The index lacks the key, but an audit must not remove its files.
         for machine in (first, second):
@@ -94,13 +102,14 @@ class Returns(FailoverTest):
                  lambda: "unreferenced" in third.run_larder("scrub", "--wait", exit_status=ANY).stdout,
                  every=0.1)
         for machine in (first, second):
-            self.assertTrue(list(machine.top.glob("a/volume*" + file_path(last_key))), machine.host)
+            files = list(machine.top.glob("a/volume*" + file_path(last_key)))  # It may have been set aside.
+            self.assertTrue(files, machine.host)
 
     @real_timeouts
-    def test_after_a_takeover(self):
+    def test_machines_that_return_after_a_takeover_bring_no_object_back(self):
         first, second, third = self.start_cluster()
 
-        # The survivor's index misses two deletions, and the others continue without the survivor.
+        # The index of the third machine, which will be the survivor, is saved for later.
         third.catch_up()
         third.stop()
         for name in ("index", "etcd"):
@@ -108,48 +117,55 @@ class Returns(FailoverTest):
         third.start("a")
         self.await_cluster(first, second, third)
         await_volumes_up(first)
+
+        # Two deletions reach the survivor's disk, but not its saved index.
         missed = ["/photos/0", "/photos/1"]
-        self.delete(first, missed)
+        self.delete_stored(first, missed)
         wait_for("the deletions have left no trace",
                  lambda: all(first.request("GET", key + "?record").status == 404 for key in missed),
                  every=0.1, ignoring=OSError)
         self.assertEqual(third.holds("a", missed), set())
 
+        # The others continue without the survivor, which never gets the objects that they write.
         third.stop()
+        known_to_survivor = dict(self.stored)
         self.assert_serves(first)
-        # assert_serves() has just written a key with "through" in its name, which the survivor never gets.
-        self.stored = {key: body for key, body in self.stored.items() if "through" not in key}
         wait_for("the volumes have seen a later change",
                  lambda: first.request("PUT", "/far/side", b"only there").status == 201,
                  every=0.1, ignoring=OSError)
+        self.stored = known_to_survivor
+
+        # The others stop, and the survivor is left with its saved index.
         for machine in (first, second):
             machine.stop()
         for name in ("index", "etcd"):
             shutil.rmtree(third / "a" / name)
             (third / name).rename(third / "a" / name)
-        files = {machine: object_files(machine) for machine in (first, second)}
+        files_of_first = object_files(first)
+        files_of_second = object_files(second)
 
         # After the takeover, the deleted objects stay deleted. The repair reminds the operator to repeat
         # recent revocations of access keys.
         third.run("a", "--sole-master", "--replicas", "1", "--setup-only")
         third.start("a")
-        lost = ("10.9.0.1:3001", "10.9.0.2:3001")
-        self.assertIn("revocations",
-                      third.run_larder("verify", "--repair", "--without", ",".join(lost)).stdout)
+        repair = third.run_larder("verify", "--repair", "--without", LOST_VOLUMES)
+        self.assertIn("revocations", repair.stdout)
         self.assert_has_only_stored(third)
 
-        # One machine is back before its disk is given up, and is there when the master next starts.
-        self.delete(third, ["/photos/2", "/photos/3"])
+        # One machine is back before its disk is given up, and is there when the master next starts. Its
+        # volume is set aside with all its files, and the objects that were deleted meanwhile stay deleted.
+        self.delete_stored(third, ["/photos/2", "/photos/3"])
         third.stop()
         first.launch("a")
         wait_for("its volume server runs", lambda: "a" in first.parts(), ignoring=OSError)
         third.start("a")
         third.await_output("before the store went on without it")
         set_aside = wait_for("the volume is set aside", lambda: list(first.top.glob("a/volume.old-*")))
-        self.assertEqual(object_files(first, set_aside[0].name), files[first])
+        self.assertEqual(object_files(first, set_aside[0].name), files_of_first)
         self.assert_has_only_stored(third)
 
-        third.run_larder("remove-volume", "--lost", lost[1])
+        # The other machine's disk is given up. The store becomes healthy, and reuses a deleted key.
+        third.run_larder("remove-volume", "--lost", SECOND_VOLUME)
         await_volumes_up(third)
         third.run_larder("repair", "--wait")
         self.assertRegex(third.run_larder("status").stdout, "^ready")
@@ -160,18 +176,20 @@ class Returns(FailoverTest):
         second.await_output(REFUSAL)
         self.assertIn("may also have writes that the store never received", second.output())
         self.assertNotIn("larder add-volume", second.output())
-        self.assertIn(REFUSAL, third.run_larder("add-volume", lost[1], exit_status=1).stderr)
+        refusal = third.run_larder("add-volume", SECOND_VOLUME, exit_status=1)
+        self.assertIn(REFUSAL, refusal.stderr)
         third.restart("a", "--replicas", "auto")
         third.run_larder("verify", "--repair", exit_status=ANY)
         self.assert_has_only_stored(third)
-        self.assertEqual(object_files(second), files[second])
+        self.assertEqual(object_files(second), files_of_second)
 
+        # With an empty volume, that machine completes the cluster again.
         self.reuse_disk(second)
         self.await_cluster(first, second, third)
         self.assert_has_only_stored(first)
 
     @real_timeouts
-    def test_after_the_others_went_on_from_a_snapshot(self):
+    def test_a_machine_with_abandoned_changes_does_not_impose_them(self):
         first, second, third = self.start_cluster()
 
         # The third machine stops, and the second gets a snapshot. The changes after that will be abandoned.
@@ -180,13 +198,13 @@ class Returns(FailoverTest):
         second.stop()
         shutil.copytree(second / "a", second / "snapshot")
         second.start("a")
-        kept = dict(self.stored)
+        stored_at_snapshot = dict(self.stored)
         self.assert_serves(first)
         self.soon(lambda: first.request("DELETE", "/photos/0"), 204)
         self.fill(first, objects(10, "/abandoned/") | {"/photos/0": b"abandoned"})
         first.stop()
         second.stop()
-        files = object_files(first)
+        abandoned_files = object_files(first)
 
         # The store continues from the snapshot and the third machine.
         shutil.rmtree(second / "a")
@@ -194,9 +212,9 @@ class Returns(FailoverTest):
         second.launch("a")
         third.start("a")
         second.await_banner()
-        self.stored = kept
+        self.stored = stored_at_snapshot
         self.assert_serves(third)
-        self.delete(third, ["/photos/0"])
+        self.delete_stored(third, ["/photos/0"])
         self.stored |= self.fill(third, objects(20, "/later/"))
 
         # The first machine returns with those changes. Its index is set aside, and its volume is refused.
@@ -207,10 +225,11 @@ class Returns(FailoverTest):
         self.assert_has_only_stored(first)
         leader = next(machine for machine in (first, second, third)
                       if status(machine)["cluster"]["role"] == "writer")
-        self.await_refusal(leader, "10.9.0.1:3001")
-        self.assertEqual(object_files(first), files)
-        third.run_larder("verify", "--masters")
+        self.await_refusal(leader, FIRST_VOLUME)
+        self.assertEqual(object_files(first), abandoned_files)
+        third.run_larder("verify", "--masters")  # This fails unless all masters have the same index.
 
+        # With an empty volume, the machine is refilled.
         self.reuse_disk(first)
         await_volumes_up(third)
-        self.await_replicas(first, "a", self.stored)
+        self.await_replicas(first, disks=["a"], keys=self.stored)

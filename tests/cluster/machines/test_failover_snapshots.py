@@ -5,11 +5,11 @@ store lacks, the volume is set aside, that is, renamed to volume.old-TIME. The s
 "restored" while the master distrusts it. The roster is the store's list of its machines. A roster outranks
 any roster with a lower number `log`. A machine has a seat if it runs one of the three members of etcd.
 
-snapshot() stops a machine and copies its disk, and restore() puts that copy back. found_store() starts a machine
-without a token, which creates a store only if its disk has none. change_store() adds /later/*, replaces
-/photos/1 and deletes /photos/0. write_apart() makes conflicting changes, and assert_unchanged() checks that a
-machine serves only those of change_store(). add_key() creates the access key "leaked", and assert_revoked()
-checks that it is refused.
+snapshot() stops a machine and copies its disk "a", and restore() puts that copy back. change_store() adds
+/later/*, replaces /photos/1 and deletes /photos/0. write_apart() makes conflicting changes, and
+assert_unchanged() checks that a machine serves only those of change_store(). add_key() creates the access key
+"leaked", and assert_revoked() checks that it is refused. `self.stored` has the objects that the store must
+have. assert_serves() writes one more object through a machine, and reads them all back.
 """
 import os
 import signal
@@ -34,20 +34,31 @@ def reconcile(machine, *options):
     wait_for("the index is reconciled", attempt, every=0.1, ignoring=OSError)
 
 
+def start_without_token(machine):
+    """The machine continues the store on its disk, and creates a store only if the disk has none."""
+    machine.start("a", "--listen", "0.0.0.0")
+
+
 class Snapshots(SnapshotTest):
-    def start_alone(self, first):
-        """Creates a store, and takes the snapshots "new", from before its first start, and "alone"."""
-        first.run("a", "--listen", "0.0.0.0", "--setup-only")
-        self.snapshot(first, "new")
-        self.found_store(first)
-        self.stored = self.fill(first, objects(5))
-        self.add_key(first)
-        self.snapshot(first, "alone")
-        self.found_store(first)
+    def found_store_with_snapshots(self, machine):
+        """Creates a store with five objects and the access key "leaked". Takes two snapshots: "new" from
+        before the first start, and "alone" with those contents."""
+        machine.run("a", "--listen", "0.0.0.0", "--setup-only")
+        self.snapshot(machine, "new")
+
+        start_without_token(machine)
+        self.stored = self.fill(machine, objects(5))
+        self.add_key(machine)
+        self.snapshot(machine, "alone")
+
+        start_without_token(machine)
 
     def test_two_machines_are_restored_and_the_third_has_the_later_changes(self):
         """Follows larder-recovery(7), 'An older copy of a disk was put back'."""
-        first, second, third = machines = self.start_cluster()
+        machines = self.start_cluster()
+        first, second, third = machines
+
+        # The first two machines get snapshots, in which /photos/3 has been overwritten.
         self.soon(lambda: first.request("PUT", "/photos/3", b"in the snapshots"), 201)
         for machine in machines:
             machine.catch_up()
@@ -59,13 +70,15 @@ class Snapshots(SnapshotTest):
         first.await_banner()
         self.await_cluster(*machines)
 
-        # The store changes, and then the first two machines are restored from their snapshots.
+        # The store changes.
         self.change_store(third)
         # The new object may get a lower generation (version number) than the one in the snapshots.
         self.soon(lambda: third.request("DELETE", "/photos/3"), 204)
         self.stored |= self.fill(third, {"/photos/3": b"stored again"})
-        self.await_replicas(third, "a", self.stored)
+        self.await_replicas(third, disks=["a"], keys=self.stored)
         third.catch_up()
+
+        # The first two machines are restored from their snapshots.
         for machine in machines:
             machine.stop()
         for machine in (first, second):
@@ -89,14 +102,17 @@ class Snapshots(SnapshotTest):
 
     @real_timeouts
     @has_speed_limit
-    def test_the_first_machine_returns_from_before_the_cluster(self):
-        first, second, third = machines = self.new_hosts(3)
-        self.start_alone(first)
+    def test_the_first_machine_gives_way_whenever_it_returns_from_before_the_cluster(self):
+        machines = self.new_hosts(3)
+        first, second, third = machines
+
+        # After the snapshots, the store grows, changes its objects, and revokes an access key.
+        self.found_store_with_snapshots(first)
         for machine in (second, third):
             self.join(machine, first)
         self.await_cluster(*machines)
         for machine in machines:
-            self.await_replicas(machine, "a", self.stored)
+            self.await_replicas(machine, disks=["a"], keys=self.stored)
         self.change_store(second)
         second.run_larder("key", "remove", "leaked")
 
@@ -104,10 +120,12 @@ class Snapshots(SnapshotTest):
         first.stop()
         self.assert_serves(second)
         self.restore(first, "alone")
-        self.found_store(first)
+        start_without_token(first)
         self.await_cluster(*machines)
         self.await_returned(first)
-        speed_limit("volumes that the snapshot claimed", len(list((first / "a").glob("volume.old-*"))), 1)
+        # Whether the others are in time depends on their speed, so only `make bench` requires it.
+        set_aside = list((first / "a").glob("volume.old-*"))
+        speed_limit("volumes that the snapshot claimed", len(set_aside), limit=1)
         self.assert_unchanged(first)
         self.assert_revoked(first)
 
@@ -115,16 +133,17 @@ class Snapshots(SnapshotTest):
         self.restore(first, "alone")
         self.disconnect(first)
         self.assert_serves(second)
-        self.found_store(first)
+        start_without_token(first)
         first.run_larder("put", "apart", data=b"apart")
         first.run_larder("rm", "photos/2")
         self.reconnect(first)
         began = time.monotonic()
         first.await_output(GAVE_WAY)
-        speed_limit("seconds until the snapshot gives way", time.monotonic() - began, 4)
+        speed_limit("seconds until the snapshot gives way", time.monotonic() - began, limit=4)
         self.await_cluster(*machines)
         self.assert_set_aside(first)
-        self.await_replicas(first, "a", set(self.stored) - {"/photos/1"})
+        # The file of the overwritten /photos/1 may have another name, which await_replicas() would miss.
+        self.await_replicas(first, disks=["a"], keys=set(self.stored) - {"/photos/1"})
         self.assert_unchanged(first)
 
         # It is restored, and starts before the others. Their leader must not conclude from its disk that a
@@ -132,7 +151,7 @@ class Snapshots(SnapshotTest):
         for machine in machines:
             machine.stop()
         self.restore(first, "alone")
-        self.found_store(first)
+        start_without_token(first)
         self.write_apart(first)
         second.launch("a")
         first.await_output(GAVE_WAY)
@@ -144,11 +163,12 @@ class Snapshots(SnapshotTest):
             self.assert_unchanged(machine)
             self.assert_revoked(machine)
 
-        # The same, but the leader sees that disk before the machine has heard of the cluster.
+        # It again starts before the others, but their leader sees its disk before it has heard of the
+        # cluster. Its supervisor is paused and its master is killed, so that only its volume responds.
         for machine in machines:
             machine.stop()
         self.restore(first, "alone")
-        self.found_store(first)
+        start_without_token(first)
         self.write_apart(first)
         first.server.pause()
         try:
@@ -164,23 +184,25 @@ class Snapshots(SnapshotTest):
         self.assert_set_aside(first)
 
         # A snapshot without a roster creates one, which must not outrank that of the store.
-        log = roster(second)["log"]
+        log_of_store = roster(second)["log"]
         self.restore(first, "new")
         self.disconnect(first)
-        self.found_store(first)
-        self.assertLess(roster(first)["log"], log)
+        start_without_token(first)
+        self.assertLess(roster(first)["log"], log_of_store)
         self.reconnect(first)
         first.await_output(GAVE_WAY)
         self.assert_unchanged(second)
-        self.assertEqual(roster(second)["log"], log)
+        self.assertEqual(roster(second)["log"], log_of_store)
 
     def test_a_sole_master_returns_from_before_the_second_machine(self):
         first, second = self.new_hosts(2)
-        self.start_alone(first)
+
+        # After the snapshot, a second machine joins, and gets the old objects and some new ones.
+        self.found_store_with_snapshots(first)
         self.join(second, first)
-        self.await_replicas(second, "a", self.stored)
+        self.await_replicas(second, disks=["a"], keys=self.stored)
         self.stored |= self.fill(first, objects(3, "/later/"))
-        self.await_replicas(second, "a", self.stored)
+        self.await_replicas(second, disks=["a"], keys=self.stored)
 
         # A client cannot replace the roster.
         self.expect(fetch("PUT", f"https://{first.host}:3001/admin/roster", b"{}"), 403)
@@ -203,12 +225,12 @@ class Snapshots(SnapshotTest):
 
     @real_timeouts
     def test_a_wiped_machine_is_named_as_another_store(self):
-        first, second, third = machines = self.start_cluster()
+        first, second, third = self.start_cluster()
 
-        # The wiped machine creates a new store by mistake.
+        # The wiped machine creates a new store by mistake. The others say so, and do not blame TLS.
         first.stop()
         wipe(first / "a")
-        self.found_store(first)
+        start_without_token(first)
         wait_for("the status names the other store",
                  lambda: "another store responds" in second.run_larder("status", exit_status=ANY).stdout,
                  every=0.1)
@@ -219,16 +241,18 @@ class Snapshots(SnapshotTest):
         first.stop()
         wipe(first / "a")
         self.join(first, second, "--replace", "a")
-        self.await_cluster(*machines)
+        self.await_cluster(first, second, third)
         self.assert_serves(first)
 
     @unittest.skipUnless(os.environ.get("SOAK"), "runs in `make soak`")
     @real_timeouts
-    def test_machines_return_from_before_a_seat_moved_and_the_cluster_dissolved(self):
+    def test_snapshots_from_before_a_seat_moved_and_the_cluster_dissolved_undo_nothing(self):
         machines = self.new_hosts(4)
         for machine in machines:
             machine.more["master"].append("--down-after=15s")
         first, second, third, fourth = self.start_cluster(*machines)
+
+        # Two machines get snapshots while they have seats, and then the store changes.
         for machine in (first, second):
             self.snapshot(machine, "seated")
             machine.start("a")

@@ -1,13 +1,15 @@
-"""Upgrades of larder and etcd on the machines of `larder server`, and etcd's quota.
+"""A store of `larder server` survives upgrades of larder and etcd, a new cluster secret, and a full etcd.
 
-found_store() creates a store on a machine's disk "a", and join() adds a machine. give_etcd() makes a machine find a
-shell script as its etcd. await_sole() waits until its first argument has the only master. The roster is the
-store's list of its machines.
+found_store() creates a store on a machine's disk "a", join() adds a machine, and start_cluster() does both
+for three machines. give_etcd() makes a machine find a shell script as its etcd. await_sole() waits until its
+first argument has the only master. The roster is the store's list of its machines.
 
 `self.stored` has the objects that the store must have. assert_serves() writes one more object through a
 machine, and reads them all back.
 """
+import base64
 import glob
+import json
 import os
 
 from command_runner import ANY
@@ -28,7 +30,8 @@ class Upgrades(FailoverTest):
 
     def test_an_existing_store_waits_for_its_operator(self):
         earlier_larder = build_release(RELEASE_WITHOUT_FAILOVER) + "/larder"
-        first, second, third = machines = self.new_hosts(3)
+        machines = self.new_hosts(3)
+        first, second, third = machines
         for machine in machines:
             machine.program = earlier_larder
         self.found_store(first)
@@ -36,11 +39,15 @@ class Upgrades(FailoverTest):
         self.join(third, first)
         self.stored = self.fill(first, objects(5))
 
-        # The machines are upgraded one by one. The store suggests failover, but keeps its single master.
-        for machine, options in ((second, ["--token", "token"]), (first, []), (third, ["--token", "token"])):
+        def upgrade(machine, *options):
             machine.program = LARDER
             machine.restart("a", *options)
             self.assert_serves(first)
+
+        # The machines are upgraded one by one. The store suggests failover, but keeps its single master.
+        upgrade(second, "--token", "token")
+        upgrade(first)
+        upgrade(third, "--token", "token")
         wait_for("the status suggests failover",
                  lambda: "--failover" in first.run_larder("status", exit_status=ANY).stdout, every=0.1)
         self.await_sole(first, second, third)
@@ -53,18 +60,21 @@ class Upgrades(FailoverTest):
         first.program = earlier_larder
         self.assert_refused(first, ["a"], "a newer release of larder wrote it")
 
-    def test_etcd_is_upgraded_and_downgraded(self):
-        newer = sorted(glob.glob(os.path.join(CACHE, "etcd-*[0-9]")))
-        if len(newer) < 2:
+    def test_the_store_serves_while_etcd_is_upgraded_and_downgraded(self):
+        newer_etcds = sorted(glob.glob(os.path.join(CACHE, "etcd-*[0-9]")))  # Each is named etcd-VERSION.
+        if len(newer_etcds) < 2:
             self.skipTest("tools/internal/etcds.sh has not built other versions of etcd")
-        first, second, third = machines = self.start_cluster()
+        machines = self.start_cluster()
+        first, _, third = machines
 
         def await_cluster_version(version):
-            expected = '"etcdcluster":"%s.0"' % version.rpartition(".")[0]
+            major_and_minor = version.rpartition(".")[0]
+            expected = f'"etcdcluster":"{major_and_minor}.0"'
             wait_for("the cluster has the new version", lambda: expected in self.ask_etcd(first, "/version"),
                      every=0.1)
 
-        for program in newer:
+        # Each newer etcd is installed on one machine at a time.
+        for program in newer_etcds:
             version = program.rpartition("etcd-")[2]
             for machine in machines:
                 self.give_etcd(machine, f'exec {program} "$@"')
@@ -72,7 +82,8 @@ class Upgrades(FailoverTest):
                 self.await_cluster(*machines)
             await_cluster_version(version)
             self.assert_serves(first)
-        self.assertEqual({entry["etcd"] for entry in roster(third)["machines"]}, {version})
+        versions_in_roster = {entry["etcd"] for entry in roster(third)["machines"]}
+        self.assertEqual(versions_in_roster, {version})
 
         # A downgraded member cannot start. Its machine still serves, but the status withdraws its promise.
         self.give_etcd(third, f'exec {ETCD} "$@"')
@@ -82,11 +93,13 @@ class Upgrades(FailoverTest):
         wait_for("the status shows the lost member",
                  lambda: not all(member["healthy"] for member in status(first)["cluster"]["etcd"]),
                  every=0.1, ignoring=OSError)
-        self.assertNotIn("any one machine",
-                         first.run_larder("status", exit_status=ANY).output.replace("survives", ""))
+        self.assertNotIn("any one machine", first.run_larder("status", exit_status=ANY).output)
 
     def test_the_cluster_secret_changes(self):
-        first, second, third = machines = self.start_cluster()
+        machines = self.start_cluster()
+        first, second, third = machines
+
+        # Every machine gets a file with the new secret, and stops.
         for machine in machines:
             (machine / "secret").write_text("a completely different cluster secret")
             (machine / "secret").chmod(0o600)
@@ -107,17 +120,19 @@ class Upgrades(FailoverTest):
         self.await_cluster(*machines)
         self.assert_serves(third)
 
-    def test_etcd_reaches_its_quota(self):
+    def test_the_store_frees_space_when_etcd_reaches_its_quota(self):
         machines = self.new_hosts(3)
         for machine in machines:
             self.give_etcd(machine, f'exec {ETCD} "$@" --quota-backend-bytes=4000000')
         first, second, _ = self.start_cluster(*machines)
 
-        # Each request writes 300 kB to the key "junk", in base64. The store must free that space itself.
+        # The test overwrites one key until etcd is full of its old versions.
         request = first / "put"
-        request.write_text('{"key":"anVuaw==","value":"%s"}' % ("QUFB" * 100000))
+        request.write_text(json.dumps({"key": base64.b64encode(b"junk").decode(),
+                                       "value": base64.b64encode(b"A" * 300000).decode()}))
         wait_for("etcd is full",
                  lambda: "space exceeded" in self.ask_etcd(first, "/v3/kv/put", "-d", f"@{request}"),
                  every=0.1)
+
         self.assert_serves(second)
         self.await_cluster(*machines)
