@@ -8,7 +8,8 @@ from harness import BIN, build_release
 # These are the commits of earlier releases, which build_release() builds from git.
 RELEASES = ("78e279e", "d0d497b", "d51e1cb", "86706ca", "48906a19", "bcd1197c", "7081097b", "4fd1e56f",
             "dd3da6e7")
-# These abbreviations stay ambiguous, because a user who means a newer option could lose data.
+# Each of these commands has an abbreviation that stays ambiguous, because a user who means a newer option
+# could lose data.
 UNSAFE = {"rm": "--n", "undo": "--n", "unlink": "--n", "server": "--f=/dev/null"}
 
 
@@ -24,42 +25,70 @@ def commands_of(programs):
     return [("larder-master",), ("larder-volume",), *(("larder", name) for name in names)]
 
 
+def shortest_abbreviation(name, all_names):
+    for length in range(1, len(name)):
+        prefix = name[:length]
+        matches = [other for other in all_names if other.startswith(prefix)]
+        if len(matches) == 1:
+            return prefix
+    return name
+
+
 def shortest_forms(programs, command):
-    """Returns the shortest form of each option in --help, with a value if it needs one."""
-    text = run_from(programs, command, "--help").stdout
-    options = dict(re.findall(r"^ +(?:-\w, )?--([\w-]+)( \S)?", text, re.M))
-    options |= {"no-" + name: "" for name, value in options.items()
-                if not value and not name.startswith(("no-", "help", "version"))}
+    """Maps each option in --help to its shortest form, with a value if it needs one."""
+    help_text = run_from(programs, command, "--help").stdout
+    # In "  -m, --master URL  text", the name of a value follows the option after a single space.
+    needs_value = {name: bool(value)
+                   for name, value in re.findall(r"^ +(?:-\w, )?--([\w-]+)( \S)?", help_text, re.M)}
+
+    # A switch can also be negated, which the help does not list.
+    for name in list(needs_value):
+        if not needs_value[name] and not name.startswith(("no-", "help", "version")):
+            needs_value["no-" + name] = False
+
     forms = {}
-    for name, value in options.items():
-        prefixes = (name[:length] for length in range(1, len(name)))
-        unique = (prefix for prefix in prefixes if sum(other.startswith(prefix) for other in options) == 1)
-        forms[name] = "--" + next(unique, name) + ("=/dev/null" if value else "")
+    for name in needs_value:
+        forms[name] = "--" + shortest_abbreviation(name, needs_value)
+        if needs_value[name]:
+            forms[name] += "=/dev/null"
     return forms
 
 
+def abbreviated_arguments(programs, command):
+    """Returns arguments with all shortest forms that must still work."""
+    forms = shortest_forms(programs, command)
+    del forms["version"]  # Its abbreviations may become ambiguous; see the last test.
+    help_form = forms.pop("help")  # The parser stops here, before it checks any value.
+    safe_forms = set(forms.values()) - {UNSAFE.get(command[-1])}
+    return (*sorted(safe_forms), help_form)
+
+
 class Abbreviations(unittest.TestCase):
-    def test_earlier_releases(self):
-        # Each command of each release gets one command line, with all of its shortest forms.
+    def test_the_abbreviations_of_earlier_releases_are_accepted(self):
         command_lines = set()
-        for programs in map(build_release, RELEASES):
+        for release in RELEASES:
+            programs = build_release(release)
             commands = commands_of(programs)
-            self.assertGreater(len(commands), 15, programs)
+            self.assertGreater(len(commands), 15, programs)  # The list of commands has been parsed.
             for command in commands:
-                forms = shortest_forms(programs, command)
-                del forms["version"]  # Its abbreviations may become ambiguous; see the next test.
-                last = forms.pop("help")  # The parser stops here, before it checks any value.
-                command_lines.add((command, *sorted(set(forms.values()) - {UNSAFE.get(command[-1])}), last))
+                command_lines.add((command, abbreviated_arguments(programs, command)))
 
-        # This release accepts each of those command lines without a complaint.
-        for command, *args in command_lines:
+        for command, arguments in command_lines:
             with self.subTest(command=command):
-                self.assertEqual(run_from(BIN, command, *args).stderr, "")
+                self.assertEqual(run_from(BIN, command, *arguments).stderr, "")
 
-    def test_unsafe_ones_are_refused(self):
-        # An abbreviation that could mean --version would make a command succeed without doing its job.
-        for name, form in [*UNSAFE.items(), ("cp", "-v"), ("status", "--v")]:
-            self.assertIn("is ambiguous", run_larder(name, form, "--help", exit_status=2).stderr)
+    def assert_ambiguous(self, command, abbreviation):
+        refusal = run_larder(command, abbreviation, "--help", exit_status=2)
+        self.assertIn("is ambiguous", refusal.stderr)
+
+    def test_abbreviations_that_could_lose_data_are_refused(self):
+        for command, abbreviation in UNSAFE.items():
+            self.assert_ambiguous(command, abbreviation)
+
+    def test_abbreviations_that_could_mean_version_are_refused(self):
+        """--version would make a command succeed without doing its job."""
+        self.assert_ambiguous("cp", "-v")
+        self.assert_ambiguous("status", "--v")
 
 
 if __name__ == "__main__":

@@ -1,15 +1,15 @@
 """Release 1.4.0 can use a store until it has an encrypted object, and never afterwards.
 
-sse_c_headers() returns the headers with which a client sends its own encryption key (SSE-C). The first encrypted
-object permanently marks the index and the file .larder/id of each volume. Earlier releases cannot parse these
-marks, and a marked volume responds to their listings with 412.
+Objects are encrypted with the client's key (SSE-C). The first encrypted object permanently marks the index
+and the file .larder/id of each volume. Earlier releases cannot parse these marks, and a marked volume
+responds to their listings with 412.
 """
 from client_keys import sse_c_headers
 from coded_recovery import Recovery
 from command_runner import FAILURE, run_command, run_larder
 from harness import build_release, free_port, from_release
 from masters import MastersTest
-from s3 import S3Test, endpoint_of, files_of, with_endpoint
+from s3 import S3Test, b64, endpoint_of, files_of, with_endpoint
 from s3_stores import S3Masters, ShardedS3Test
 from supervised import LARDER, ServerTest
 from timing import racing
@@ -17,7 +17,8 @@ from waiting import wait_for
 
 TEXT = b"confidential"
 LARGE_TEXT = TEXT * 10000  # These 120 kB take two encrypted frames of up to 64 KiB.
-NOT_IMPLEMENTED, SERVICE_UNAVAILABLE = 501, 503
+NOT_IMPLEMENTED = 501
+SERVICE_UNAVAILABLE = 503
 
 # Release 1.4.0 does not know the mark, so its messages do not name the real cause.
 MARKED_VOLUME_LISTING = "412"  # It reports the status with which the volume refuses the listing.
@@ -42,13 +43,14 @@ def restart(server, argv):
 
 
 class EncryptionTest(S3Test):
-    def await_stored(self, key, body=TEXT):
-        wait_for("the object is stored", lambda: self.s3.put(key, body, sse_c_headers()).status == 200)
+    def await_encrypted_upload(self, key, body=TEXT):
+        wait_for("the object is stored",
+                 lambda: self.s3.put(key, body, sse_c_headers()).status == 200)
 
     def await_refusal(self, advice):
         """Waits until an encrypted upload is refused with this advice. The upload has a wrong MD5, so that an
         attempt which comes too early does not mark the store."""
-        headers = {**sse_c_headers(), "Content-MD5": "A" * 22 + "=="}
+        headers = {**sse_c_headers(), "Content-MD5": b64(bytes(16))}
         wait_for("encryption is refused",
                  lambda: advice in self.s3.put(self.bucket + "/probe", TEXT, headers).body)
 
@@ -62,13 +64,14 @@ class OneMaster(EncryptionTest, Recovery):
         self.assertIn(says, run_larder(*args, programs=release_1_4(), exit_status=FAILURE).stderr)
 
     def test_every_earlier_program_refuses_a_marked_store(self):
-        cluster = self.cluster = self.new_cluster(**with_endpoint("--client-keys", volumes=1, subvolumes=1))
-        # self.start_s3_store() would create a versioned bucket in this class, and that would add another mark.
+        # In this class, start_s3_store() would create a versioned bucket, which would add another mark.
+        cluster = self.new_cluster(**with_endpoint("--client-keys", volumes=1, subvolumes=1))
+        self.cluster = cluster
         self.s3 = endpoint_of(cluster.master)
         self.ok(self.s3.put("/unversioned"))
         key = "/unversioned/k"
         self.ok(self.s3.put(key, TEXT, sse_c_headers()))
-        backup = self.backup(cluster)[0]
+        backup, _ = self.backup(cluster)
 
         # The earlier release can neither repair the store, restore its backup, nor open its index.
         self.assert_earlier_larder_fails("verify", "--repair", "-m", cluster.url, says=MARKED_VOLUME_LISTING)
@@ -89,13 +92,16 @@ class OneMaster(EncryptionTest, Recovery):
         cluster.master.argv.remove("--client-keys")
         cluster.start_master()
         self.assertEqual(self.ok(self.s3.get(key, sse_c_headers())).body, TEXT)
-        self.assertIn(b"--client-keys", self.expect(self.s3.put(key, TEXT, sse_c_headers()), NOT_IMPLEMENTED).body)
+        refusal = self.expect(self.s3.put(key, TEXT, sse_c_headers()), NOT_IMPLEMENTED)
+        self.assertIn(b"--client-keys", refusal.body)
 
+        # The earlier volume server refuses the marked volume.
         self.assert_refuses_downgrade(cluster.volumes[0], MARKED_VOLUME_ID)
 
     def test_an_earlier_volume_receives_no_encrypted_object(self):
         cluster = self.start_s3_store("--client-keys", volumes=3)
-        volume, key = cluster.volumes[0], self.bucket + "/k"
+        volume = cluster.volumes[0]
+        key = self.bucket + "/k"
         current_argv = volume.argv
 
         # Encryption is refused while an earlier volume server is running.
@@ -106,10 +112,10 @@ class OneMaster(EncryptionTest, Recovery):
         volume.stop()
         cluster.master.stop()
         cluster.start_master(ready=False)  # The restarted master does not know the volume's release.
-        self.await_stored(key, LARGE_TEXT)
+        self.await_encrypted_upload(key, LARGE_TEXT)
         volume.start()
         wait_for("the volume is read-only", lambda: "too old" in str(cluster.admin("/admin/volumes")))
-        cluster.request("REBALANCE", key)
+        cluster.request("REBALANCE", key)  # This asks the master to restore the missing replica.
         self.assertEqual(len(files_of(cluster, key)), 2)
 
         # Another earlier volume server cannot be added.
@@ -142,8 +148,8 @@ class Followers(EncryptionTest, MastersTest):
 
         # Once an encrypted object exists, an earlier follower does not serve.
         follower.stop()
-        self.await_stored(self.bucket + "/k")
-        with racing():
+        self.await_encrypted_upload(self.bucket + "/k")
+        with racing():  # The restart must not wait for the follower to catch up, because it never will.
             restart(follower, in_release_1_4(current_argv))
         self.expect(endpoint_of(follower).get(self.bucket + "/k"), SERVICE_UNAVAILABLE)
 
@@ -164,7 +170,7 @@ class Sharded(EncryptionTest, ShardedS3Test):
         restart(second, in_release_1_4(current_argv))
         self.await_refusal(b"NotImplemented")
         restart(second, current_argv)
-        self.await_stored(key)
+        self.await_encrypted_upload(key)
         store.wait_connected()
         self.ok(endpoint_of(second).copy(key, target, sse_c_headers(source=True)))
 

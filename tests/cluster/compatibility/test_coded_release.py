@@ -4,8 +4,8 @@ The earlier release writes each store, and restart_as(BIN) upgrades it. Objects 
 fragments and one parity fragment. A draft is a fragment whose conversion has not finished. The quarantine is
 where a volume server moves corrupt files.
 
-write() stores an object as replicas, encode() converts it to fragments, and write_coded() does both. They
-return the files, which put_back() can recreate, and is_intact() checks every object in `self.values`.
+The base class notes in `self.values` each object that write() stores as replicas, or write_coded() as
+fragments. is_intact() asserts that all of them can be read, and that `larder verify` finds nothing.
 recover() discards the index, and restores a backup or, without one, rebuilds the index from the disks.
 """
 import os
@@ -37,17 +37,22 @@ class CodedStore(Recovery):
         self.cluster.start_master()
         self.cluster.settle()
 
-    def begin_earlier(self, store):
-        """Has the earlier release store two coded objects, and one that keeps its replicas."""
-        self.cluster, self.code, self.values, self.earlier = store, "2+1", {}, build_release(EARLIER)
+    def fill_with_earlier_release(self, cluster):
+        """Starts a stopped cluster with the earlier release, and makes it `self.cluster`. It gets the coded
+        objects /short and LONG_KEY, and the object /replicas, which keeps its replicas."""
+        self.cluster = cluster
+        self.code = "2+1"
+        self.values = {}
+        self.earlier = build_release(EARLIER)
+
         self.restart_as(self.earlier)
         self.write_coded("/short", LONG_KEY)
         self.write("/replicas")
-        return store
 
-    def earlier_store(self):
-        return self.begin_earlier(
-            self.new_cluster(**with_endpoint(*OPTIONS, volumes=3, subvolumes=1, start=False)))
+    def start_earlier_store(self):
+        cluster = self.new_cluster(**with_endpoint(*OPTIONS, volumes=3, subvolumes=1, start=False))
+        self.fill_with_earlier_release(cluster)
+        return cluster
 
     def run_earlier_larder(self, *args, **options):
         return run_larder(*args, "-m", self.cluster.url, programs=self.earlier, **options)
@@ -58,11 +63,12 @@ class CodedStore(Recovery):
         self.run_earlier_larder("backup", path)
 
         # A backup begins with a magic word and the version.
-        self.assertEqual(self.read(path)[:12], b"LARDERCP" + version.to_bytes(4, "big"))
+        header = b"LARDERCP" + version.to_bytes(4, "big")
+        self.assertEqual(self.read(path)[:len(header)], header)
         return path
 
     def test_its_parity_replaces_a_lost_fragment(self):
-        cluster = self.earlier_store()
+        cluster = self.start_earlier_store()
         self.restart_as(BIN)
         self.is_intact()
 
@@ -70,34 +76,38 @@ class CodedStore(Recovery):
             path = pathlib.Path(files_of(cluster, key)[0].path)
             fragment = path.read_bytes()
             path.unlink()
+
+            # The object is readable without that fragment, and a repair recreates the same bytes.
             self.assert_reads(cluster, key, self.values[key])
-            cluster.request("REBALANCE", key)  # This repairs the object.
+            cluster.request("REBALANCE", key)
             wait_labels(cluster, key, CODED)
             self.assertEqual(self.read(files_of(cluster, key)[0].path), fragment)
         self.is_intact()
 
     def test_a_rebuild_finds_its_fragments_and_ignores_its_drafts(self):
-        cluster = self.earlier_store()
+        cluster = self.start_earlier_store()
         fragments = self.write_coded("/deleted")
         self.delete_and_wait("/deleted")
         put_back(fragments, sealed=False)  # The deleted object's fragments return as drafts.
+
         self.restart_as(BIN)
         self.recover(backup=None)
+
         self.expect(cluster.get("/deleted"), 404)
         self.is_intact()
 
     def test_files_that_it_has_quarantined_restore_their_objects(self):
-        cluster = self.earlier_store()
+        cluster = self.start_earlier_store()
         files = files_of(cluster, "/short")[:2] + files_of(cluster, "/replicas")
 
         # Two fragments of one object and all replicas of another are corrupted, each at another offset.
-        for offset, file in enumerate(files):
-            flip_in_file(file.path, offset * 1000)
+        for file, offset in zip(files, (0, 1000, 2000, 3000, 4000), strict=True):
+            flip_in_file(file.path, at=offset)
         cluster.client.close()
         cluster.master.stop()  # It would repair the first file before the others are found.
         for file in files:
             # The read reveals the corruption.
-            fetch("GET", url_of(cluster, file.path), None, {"Larder-Internal": "1"})
+            fetch("GET", url_of(cluster, file.path), headers={"Larder-Internal": "1"})
         wait_for("the files are in the quarantine",
                  lambda: not any(os.path.exists(file.path) for file in files))
 
@@ -112,14 +122,14 @@ class CodedStore(Recovery):
         self.is_intact()
 
     def test_an_index_that_it_has_rebuilt_opens(self):
-        cluster = self.earlier_store()
+        cluster = self.start_earlier_store()
         self.lose_index(cluster)
         run_larder(*self.rebuild_options(), programs=self.earlier)
         self.restart_as(BIN)
         self.is_intact()
 
     def test_its_backup_of_format_3_is_restored(self):
-        self.earlier_store()
+        self.start_earlier_store()
         backup = self.earlier_backup(version=3)
         self.restart_as(BIN)
         self.recover(backup)
@@ -127,40 +137,47 @@ class CodedStore(Recovery):
 
     def test_its_backup_of_format_4_is_restored(self):
         """A versioned bucket raises the version of the backup's format."""
-        cluster = self.earlier_store()
+        cluster = self.start_earlier_store()
         self.use_new_bucket(cluster.master)
         self.ok(versioning(self.s3, self.bucket))
-        key, versions = self.bucket + "/key", {}
+        key = self.bucket + "/key"
+        versions = {}
         for body in content("old", SIZE), content("new", SIZE):
-            versions[self.ok(self.s3.put(key, body)).headers["x-amz-version-id"]] = body
+            response = self.ok(self.s3.put(key, body))
+            versions[response.headers["x-amz-version-id"]] = body
         backup = self.earlier_backup(version=4)
+
         self.restart_as(BIN)
         self.recover(backup)
+
         self.is_intact()
         for version, body in versions.items():
             self.assertEqual(self.read_back(key, versionId=version).body, body)
 
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
-    def test_log_4_in_etcd(self):
-        """A new master applies the entries of an earlier leader's conversion, and then takes over."""
+    def test_a_new_master_applies_its_log_of_format_4_and_takes_over(self):
         cluster = Masters(masters=1, etcds=1, volumes=3, subvolumes=1, master_options=OPTIONS, start=False)
         self.addCleanup(self._close, cluster)
-        self.begin_earlier(cluster)
-        new = cluster.add_master().start()
+        self.fill_with_earlier_release(cluster)
+
+        # A master of this release follows the earlier leader while that converts another object.
+        follower = cluster.add_master().start()
         cluster.settle()
         self.write_coded("/later")
         cluster.settle()
+
         cluster.master.stop()
-        self.assertIs(cluster.writer(), new)
-        cluster.url = new.url
+        self.assertIs(cluster.writer(), follower)
+        cluster.url = follower.url  # The test's requests now go to the new leader.
         cluster.settle()
         self.is_intact()
 
     def test_a_disk_that_it_has_given_up_stays_out(self):
-        cluster = self.begin_earlier(self.new_cluster(volumes=4, subvolumes=2, master_options=OPTIONS,
-                                                      start=False))
-        disk = cluster.record("/short")["volumes"][0]
-        volume, name = cluster.volume_of(disk), disk.partition("/")[2]
+        cluster = self.new_cluster(volumes=4, subvolumes=2, master_options=OPTIONS, start=False)
+        self.fill_with_earlier_release(cluster)
+        disk = cluster.record("/short")["volumes"][0]  # It has the form HOST:PORT/NAME.
+        volume = cluster.volume_of(disk)
+        _, name = disk.split("/")
 
         def is_down():
             return any(entry["name"] == volume.address and entry["subvolumes"][name]["state"] == "down"
@@ -179,5 +196,5 @@ class CodedStore(Recovery):
             server.argv = from_release(BIN, server.argv)
         os.rename(cluster.path("old"), f"{volume.dir}/{name}")
         start_together(cluster.volumes)
-        self.assertIn("has given up the disk",
-                      cluster.run_larder(*self.rebuild_options(), exit_status=1).stderr)
+        refusal = cluster.run_larder(*self.rebuild_options(), exit_status=1)
+        self.assertIn("has given up the disk", refusal.stderr)

@@ -14,7 +14,9 @@ from waiting import wait_for
 
 # A mark is a comment with a meaning, such as "#root-user". The first of these releases ignored the comments
 # of LINES, and the second guessed that they were marks.
-BEFORE_MARKS, WITH_GUESSES = "4fd1e56f", "dd3da6e7"
+BEFORE_MARKS = "4fd1e56f"
+WITH_GUESSES = "dd3da6e7"
+ROOT_NAME, ROOT_PASSWORD = ROOT
 # Ann's comment only resembles a mark. Ben's counts as a mistyped mark, which disables the access key. Cat has
 # both a prefix and a policy, which `larder status` warns about. Dan's line is ordinary.
 LINES = """ann secret read /photos/ # root-user
@@ -27,7 +29,8 @@ dan secret read /photos/
 class HandWrittenLines(ServerTest):
     def upgrade_from(self, release, *commands):
         """Has the release store LINES and run `larder key` with each command, and then upgrades the store."""
-        store = self.store = self.local_machine()
+        self.store = self.local_machine()
+        store = self.store
         programs = build_release(release)
         store.program = programs + "/larder"
         store.start("a", env=VARIABLES)
@@ -36,9 +39,10 @@ class HandWrittenLines(ServerTest):
 
         self.mirror = store / "a/security/credentials"
         self.edit_mirror("#revision=", LINES + "#revision=")
-        before = self.stamp()
+        before = self.mirror_revision()
         store.start("a")
-        wait_for("the lines are stored", lambda: self.stamp() != before, every=0.1, ignoring=OSError)
+        wait_for("the lines are stored", lambda: self.mirror_revision() != before, every=0.1,
+                 ignoring=OSError)
         for command in commands:
             run_larder("key", *command.split(), "--store", store / "a", programs=programs)
         store.stop()
@@ -46,30 +50,34 @@ class HandWrittenLines(ServerTest):
         store.program = LARDER
         store.start("a", env=VARIABLES)
 
-    def stamp(self):
-        """Returns the revision that the mirror names."""
+    def mirror_revision(self):
         return self.mirror.read_text().partition("#revision=")[2]
 
     def edit_mirror(self, old, new):
-        text, draft = self.mirror.read_text(), self.mirror.with_name("draft")
+        text = self.mirror.read_text()
         self.assertIn(old, text)
+
+        draft = self.mirror.with_name("draft")
         draft.touch(0o600)
         draft.write_text(text.replace(old, new))
         draft.rename(self.mirror)
 
     def read_status(self, name, key="/photos/a", secret="secret"):
         """Returns the HTTP status of a read with this access key."""
-        return fetch("GET", self.store.url + key + "?relay", None, basic(f"{name}:{secret}")).status
+        return fetch("GET", self.store.url + key + "?relay", headers=basic(f"{name}:{secret}")).status
 
-    def assert_upgraded(self):
-        self.assertEqual([self.read_status(name) for name in ("ann", "ben", "cat")], [200, 403, 200])
-        status = " ".join(self.store.run_larder("status").stdout.split())
+    def assert_only_ben_is_disabled_and_doubts_are_reported(self):
+        self.assertEqual(self.read_status("ann"), 200)
+        self.assertEqual(self.read_status("ben"), 403)
+        self.assertEqual(self.read_status("cat"), 200)
+
+        status = " ".join(self.store.run_larder("status").stdout.split())  # This joins wrapped lines.
         self.assertIn("reword the comment, in the line of 'ben'", status)
         self.assertIn("policies=LIST' in the line of 'cat'", status)
 
-    def test_from_a_release_that_took_them_for_comments(self):
+    def test_doubtful_lines_from_a_release_without_marks_are_reported_and_can_be_edited(self):
         self.upgrade_from(BEFORE_MARKS)
-        self.assert_upgraded()
+        self.assert_only_ben_is_disabled_and_doubts_are_reported()
 
         self.store.stop()
 
@@ -80,14 +88,15 @@ class HandWrittenLines(ServerTest):
         self.store.start("a", env=VARIABLES)
 
         self.store.await_output("differed from the store's access keys in 'dan'")
-        self.assertEqual([self.read_status(name) for name in ("ann", "ben", "dan")], [200] * 3)
+        for name in "ann", "ben", "dan":
+            self.assertEqual(self.read_status(name), 200, name)
         self.assertEqual(self.read_status("dan", "/payroll/a"), 403)
         self.assertNotIn("'ben'", self.store.run_larder("status").output)
         self.assertNotIn("has not changed 'dan'", self.store.logs())
 
-    def test_from_a_release_that_guessed_marks(self):
+    def test_doubtful_lines_from_a_release_that_guessed_marks_are_reported(self):
         self.upgrade_from(WITH_GUESSES)
-        self.assert_upgraded()
+        self.assert_only_ben_is_disabled_and_doubts_are_reported()
 
     def test_a_guessed_mark_that_was_written_to_the_mirror_deletes_nothing(self):
         # The update makes the earlier release rewrite Ann's comment as the mark of the root access key.
@@ -99,21 +108,23 @@ class HandWrittenLines(ServerTest):
 
     def test_a_revoked_root_password_stays_revoked(self):
         self.upgrade_from(BEFORE_MARKS)
-        self.store.run_larder("key", "add", ROOT[0], "--rotate")
+        self.store.run_larder("key", "add", ROOT_NAME, "--rotate")
         wait_for("the mirror has the new secret key", lambda: self.store.account() != ROOT, ignoring=OSError)
-        rotated = self.store.account()[1]
+        _, rotated = self.store.account()
         self.store.stop()
 
         # The revoked password returns to the mirror, with another spelling of the mark.
-        self.edit_mirror(rotated + " admin #+keys #root-user", ROOT[1] + " admin #+keys # Root-User")
+        self.edit_mirror(rotated + " admin #+keys #root-user", ROOT_PASSWORD + " admin #+keys # Root-User")
         self.store.start("a", env=VARIABLES)
 
-        self.assertEqual([self.read_status(ROOT[0], secret=secret) for secret in (ROOT[1], rotated)],
-                         [403, 200])
+        self.assertEqual(self.read_status(ROOT_NAME, secret=ROOT_PASSWORD), 403)
+        self.assertEqual(self.read_status(ROOT_NAME, secret=rotated), 200)
 
     def test_a_start_says_that_it_lifts_the_limits_of_the_root_key(self):
         self.upgrade_from(WITH_GUESSES)
-        self.store.run_larder("key", "add", ROOT[0], "--update", "--expires", "1d")
+        self.store.run_larder("key", "add", ROOT_NAME, "--update", "--expires", "1d")
         self.store.stop()
 
-        self.assertIn("the root access key had limits", self.store.start("a", env=VARIABLES))
+        output = self.store.start("a", env=VARIABLES)
+
+        self.assertIn("the root access key had limits", output)

@@ -2,22 +2,29 @@
 
 A follower deposits a large upload: it sends the body straight to the volume servers, as temporary files. The
 leader then has the volume servers adopt those files as replicas. The receipt is the request without a body
-with which the follower tells the leader of a deposit. BODY is just large enough to be deposited. Commit
-48906a19 (release 1.1.0) knows no deposits, and bcd1197c (1.3.0) does.
+with which the follower tells the leader of a deposit. BODY is just large enough to be deposited.
+
+use(cluster) finds `self.leader` and `self.follower`, makes `self.s3` a client of the follower, and chooses a
+new `self.object_key`.
 """
 from depositing import BODY, DepositTest, count
 from harness import build_release, from_release, start_together
 from timing import no_stalls
 from waiting import wait_for
 
+WITHOUT_DEPOSITS = "48906a19"  # release 1.1.0
+WITH_DEPOSITS = "bcd1197c"  # release 1.3.0
+
 
 @no_stalls
 class MixedReleases(DepositTest):
-    def prepare(self, release="48906a19"):
-        """Returns a stopped store. `old` and `new` get each server's command line for both releases."""
-        earlier, cluster = build_release(release), self.new_masters(volumes=2, start=False)
+    def stopped_store(self, old_release):
+        """Returns a stopped store. `self.old` and `self.new` map each server to its command line in the old
+        release and in this release."""
+        programs = build_release(old_release)
+        cluster = self.new_masters(volumes=2, start=False)
         self.new = {server: server.argv for server in cluster.masters + cluster.volumes}
-        self.old = {server: from_release(earlier, argv) for server, argv in self.new.items()}
+        self.old = {server: from_release(programs, argv) for server, argv in self.new.items()}
         return cluster
 
     def start(self, cluster):
@@ -30,42 +37,54 @@ class MixedReleases(DepositTest):
         server.argv = release[server]
         server.start()
 
-    def test_a_rolling_upgrade(self):
-        cluster, keys = self.prepare(), []
+    def test_deposits_begin_only_when_a_rolling_upgrade_is_complete(self):
+        cluster = self.stopped_store(WITHOUT_DEPOSITS)
         for server, argv in self.old.items():
             server.argv = argv
         self.start(cluster)
-        first, second = cluster.volumes
+        first_volume, second_volume = cluster.volumes
+        first_leader = self.leader
+        first_follower = self.follower
+        keys = []
 
-        # First only the leader is old, and then only one volume server.
-        for steps in ([(first, self.new), (second, self.new), (self.follower, self.new)],
-                      [(second, self.old), (self.leader, self.new)]):
-            for server, release in steps:
-                self.restart_as(server, release)
-                cluster.settle()
-                self.use(cluster)
-                self.ok(self.s3.put(self.object_key, BODY))
-                keys.append(self.object_key)
+        def restart_and_upload_without_deposit(server, release):
+            self.restart_as(server, release)
+            cluster.settle()
+            self.use(cluster)
+            self.ok(self.s3.put(self.object_key, BODY))
+            keys.append(self.object_key)
 
-                # No deposit is waiting (None), and none has been adopted or discarded.
-                self.assertEqual([count([first], outcome) for outcome in (None, "adopted", "discarded")],
-                                 [0, 0, 0])
+            waiting_deposits = count([first_volume])
+            self.assertEqual(waiting_deposits, 0)
+            self.assertEqual(count([first_volume], "adopted"), 0)
+            self.assertEqual(count([first_volume], "discarded"), 0)
+
+        # After these steps, only the leader is old.
+        restart_and_upload_without_deposit(first_volume, self.new)
+        restart_and_upload_without_deposit(second_volume, self.new)
+        restart_and_upload_without_deposit(first_follower, self.new)
+
+        # After these steps, only one volume server is old.
+        restart_and_upload_without_deposit(second_volume, self.old)
+        restart_and_upload_without_deposit(first_leader, self.new)
 
         # Deposits begin once every server is upgraded, and the earlier objects are intact.
-        self.restart_as(second, self.new)
+        self.restart_as(second_volume, self.new)
         self.await_deposits()
         for key in keys:
             self.assert_object(key, BODY)
         self.verify()
 
-    def test_an_earlier_release_with_deposits(self):
-        cluster = self.prepare("bcd1197c")
+    def test_deposits_work_together_with_an_earlier_release_that_has_them(self):
+        cluster = self.stopped_store(WITH_DEPOSITS)
         for server in cluster.master, cluster.volumes[0]:
             server.argv = self.old[server]
         self.start(cluster)
         for _ in cluster.masters:  # Each release leads once.
             self.await_deposits()
             self.assert_object(self.bucket + "/probe", BODY)  # await_deposits() has uploaded it.
+
+            # The masters swap their roles.
             self.leader.stop()
             self.assertIs(cluster.writer(), self.follower)
             self.leader.start()
@@ -73,8 +92,9 @@ class MixedReleases(DepositTest):
             self.use(cluster)
         self.verify()
 
-    def start_with_old_object(self):
-        self.start(self.prepare())
+    def start_with_existing_object(self):
+        """Starts a store of this release, in which `self.object_key` has the content "old"."""
+        self.start(self.stopped_store(WITHOUT_DEPOSITS))
         self.await_deposits()
         self.ok(self.s3.put(self.object_key, b"old"))
 
@@ -87,8 +107,8 @@ class MixedReleases(DepositTest):
         self.ok(self.s3.put(self.object_key, BODY))
         self.assert_object(self.object_key, BODY)
 
-    def test_the_leader_is_downgraded_during_an_upload(self):
-        self.start_with_old_object()
+    def test_an_upload_fails_cleanly_if_the_leader_is_downgraded_meanwhile(self):
+        self.start_with_existing_object()
 
         # This sends all but the last byte, which finish() sends.
         connection = self.put_all_but_last_byte(self.object_key, BODY)
@@ -99,8 +119,8 @@ class MixedReleases(DepositTest):
         self.cluster.settle()
         self.assert_fails_cleanly(self.finish(connection))
 
-    def test_the_volume_servers_are_downgraded_before_the_adoption(self):
-        self.start_with_old_object()
+    def test_an_upload_fails_cleanly_if_the_volume_servers_are_downgraded_before_the_adoption(self):
+        self.start_with_existing_object()
 
         # This completes the deposits, and leaves the leader paused.
         connection = self.deposit_only(self.object_key)

@@ -1,7 +1,7 @@
 """The secrets, groups, sessions and backups of 4fd1e56f, the first release with SSE-C, keep their meaning.
 
-sse_c_headers() returns the headers with which a client sends its own encryption key (SSE-C). VARIABLES sets the root
-access key to ROOT, and "a" is the store's directory.
+With SSE-C, a client sends its own encryption key. VARIABLES sets the root access key to ROOT, and "a" is the
+store's directory.
 """
 import json
 import shutil
@@ -22,34 +22,38 @@ EARLIER = "4fd1e56f"
 
 class OneMachine(ServerTest):
     def populate(self, store, programs):
-        """Stores an encrypted object and a member of a group, and then rotates all secret keys."""
+        """Stores an encrypted object and a member of a group, and then rotates all secret keys.
+
+        Returns the member's new credentials, and a list of the credentials that the rotation has revoked.
+        """
         self.expect(store.s3().put("/photos"), 200, 409)  # The bucket may exist already.
         self.expect(store.s3().put("/photos/secret", b"confidential", sse_c_headers()), 200)
 
         store.run_larder("key", "group", "add", "staff", "--policy", "readonly", programs=programs)
         ann = store.run_larder("key", "add", "ann", "--group", "staff", "--json", programs=programs).json()
-        self.revoked = [ROOT, ("ann", ann["secret_key"])]
+        revoked = [ROOT, ("ann", ann["secret_key"])]
 
         store.run_larder("key", "rotate-all", store / "rotated", programs=programs)
-        rotated = dict(line.split() for line in (store / "rotated").read_text().splitlines()[1:])
-        self.member = "ann", rotated["ann"]
+        _heading, *lines = (store / "rotated").read_text().splitlines()
+        secret_keys = dict(line.split() for line in lines)
+        return ("ann", secret_keys["ann"]), revoked
 
-    def assert_populated(self, store):
-        member = Endpoint(store.settings["s3"], self.member)
+    def assert_populated(self, store, member_account, revoked):
+        member = Endpoint(store.settings["s3"], member_account)
         wait_for("the member can read", lambda: member.get("/photos/secret", sse_c_headers()).status == 200,
                  every=0.1, ignoring=OSError)
         self.assertEqual(member.get("/photos/secret", sse_c_headers()).body, b"confidential")
         self.expect(member.get("/photos/secret"), 400)  # The encryption key is missing.
         self.expect(member.put("/photos/new", b"refused"), 403)  # The group may only read.
-        for account in self.revoked:
+        for account in revoked:
             self.expect(Endpoint(store.settings["s3"], account).get("/photos/secret", sse_c_headers()), 403)
 
-    def test_the_directories_and_a_backup(self):
+    def test_its_directories_and_its_backup_work_after_the_upgrade(self):
         store = self.local_machine()
         earlier = build_release(EARLIER)
         store.program = earlier + "/larder"
         store.start("a", "--secrets-dir", "keys", "--zone", "cellar", env=VARIABLES)
-        self.populate(store, earlier)
+        member, revoked = self.populate(store, earlier)
         store.run_larder("backup", store / "backup", programs=earlier)
         self.assertRegex(store.run_larder("config").stdout, "zone +cellar")
         store.stop()
@@ -58,7 +62,7 @@ class OneMachine(ServerTest):
         # The upgrade keeps the cluster secret in its own directory, and puts no secret on the disk.
         store.program = LARDER
         store.start("a", env=VARIABLES)
-        self.assert_populated(store)
+        self.assert_populated(store, member, revoked)
         self.assertEqual((store / "keys/security/secret").read_text(), secret)
         self.assertEqual(private_files(store / "a"), [])
 
@@ -68,11 +72,13 @@ class OneMachine(ServerTest):
         store.run_larder("restore", store / "backup", "--db", store / "a/index")
         store.start("a", env=VARIABLES)
         store.run_larder("verify", "--repair")
-        self.assert_populated(store)
+        self.assert_populated(store, member, revoked)
 
 
 class SingleSignOn(WebIdentityTest):
-    run_import, accounts = ImportsUsers.run_import, ImportsUsers.accounts
+    # These borrowed methods import users and policies from the S3 client `self.source`.
+    run_import = ImportsUsers.run_import
+    accounts = ImportsUsers.accounts
 
     def run_master_of(self, programs):
         self.master.stop()
@@ -92,8 +98,10 @@ class SingleSignOn(WebIdentityTest):
         self.start_sso_store("--oidc-policies", "*")
         self.ok(self.s3.put("/home"))
         self.run_master_of(earlier)
-        self.import_policies(earlier, {"home": statement("s3:*", ARN + "home/${jwt:preferred_username}/*"),
-                                       "no deletes": statement("s3:DeleteObject", ARN + "*", "Deny")})
+        self.import_policies(earlier, {
+            "home": statement("s3:*", ARN + "home/${jwt:preferred_username}/*"),
+            "no deletes": statement("s3:DeleteObject", ARN + "*", "Deny"),
+        })
         claims = {"groups": ["home", "no deletes"], "preferred_username": "ann"}
 
         # The earlier release issues a session, whose groups name the two policies.

@@ -30,20 +30,23 @@ class GoleveldbTest(ClusterTest):
         self.assertEqual(process.stdout.readline(), b"open\n")
         return process
 
-    def test_one_at_a_time(self):
+    def test_goleveldb_cannot_open_the_index_while_the_master_runs(self):
+        cluster = self.new_cluster(volumes=1, replicas=1)
+
+        run_command(self.program, "dump", cluster.path("index"), exit_status=1)
+
+    def test_neither_the_master_nor_a_rebuild_opens_the_index_while_goleveldb_has_it(self):
         cluster = self.new_cluster(volumes=1, replicas=1)
         index = cluster.path("index")
-
-        # goleveldb cannot open the index while the master runs.
-        run_command(self.program, "dump", index, exit_status=1)
-
-        # Neither the master nor a rebuild can open it while goleveldb has it.
         cluster.master.stop()
         holder = self.hold(index)
-        self.assertIn("stop it first", run_command(*cluster.master.argv, exit_status=FAILURE).stderr)
+
+        master = run_command(*cluster.master.argv, exit_status=FAILURE)
+        self.assertIn("stop it first", master.stderr)
         rebuild = run_larder("rebuild", "--db", index, "--volumes", cluster.names()[0], exit_status=FAILURE)
         self.assertIn("is in use", rebuild.stderr)
 
+        # The master starts once goleveldb has closed the index.
         holder.communicate()
         cluster.start_master()
 
@@ -59,17 +62,21 @@ class GoleveldbTest(ClusterTest):
                              {"Larder-Repair": "test"}, timeout=60)
             self.expect(response, 204)
 
-        def write(page, value):
+        value = minikeyvalue.record([cluster.names()[0] + "/sv00"], b"value")
+
+        def write_all(page):
             reconcile("", [{"key": key.decode(), "value": value, "work": None} for key in page])
 
-        value = minikeyvalue.record([cluster.names()[0] + "/sv00"], b"value")
+        def delete_first_half(page):
+            reconcile("", [{"key": key.decode(), "value": None, "work": None} for key in page[:50]])
+
         pages = [keys[start:start + 100] for start in range(0, len(keys), 100)]
 
         # All keys are written, and half of each page is deleted again.
         reconcile("?begin")
         with concurrent.futures.ThreadPoolExecutor(4) as pool:
-            list(pool.map(lambda page: write(page, value), pages))
-            list(pool.map(lambda page: write(page[:50], None), pages))
+            list(pool.map(write_all, pages))  # list() waits for the results, and raises their errors.
+            list(pool.map(delete_first_half, pages))
         reconcile("?end")
 
         # goleveldb finds exactly the other half.

@@ -4,9 +4,9 @@ A stamp is what an import notes on an object to recognize later changes: two dig
 each. When a user sets a lock, the second digest becomes hyphens. A sidecar is a hidden object that has the
 changed tags or locks of a version.
 
-put_at_source() sends a PUT to the source of the import, and `self.s3` is a client of the target. The keyword arguments
-of run_import(), such as copied=0, are the counts that its summary must show. assert_arrived() compares
-objects in both stores.
+`self.source` is a client of the import's source, and `self.s3` is a client of its target. The keyword
+arguments of run_import(), such as copied=0, are the counts that its summary must show. assert_arrived()
+compares objects in both stores.
 """
 import shutil
 
@@ -17,7 +17,8 @@ from importing import LOCK as RETENTION_AND_HOLD
 from importing import WITH_LOCK as ENABLE_OBJECT_LOCK
 from s3 import endpoint_of, with_endpoint
 
-RELEASE_1_3, RELEASE_1_4 = "bcd1197c", "7081097b"  # A commit of each release.
+RELEASE_1_3 = "bcd1197c"
+RELEASE_1_4 = "7081097b"
 
 # With these options, a repeated import also copies deletions, and succeeds although it leaves the older
 # versions of locked objects at the source.
@@ -51,7 +52,7 @@ class Stamps(ImportTest):
         self.restart_as(self.earlier)
         self.run_import(programs=self.earlier, copied=len(ALL_KEYS))
 
-    def restart_as(self, programs, rebuilds=False):
+    def restart_as(self, programs, rebuild_index=False):
         """Restarts the target with the programs of a release. BIN has those of this release."""
         cluster = self.cluster
         cluster.client.close()
@@ -59,7 +60,7 @@ class Stamps(ImportTest):
             server.stop()
             server.argv = from_release(programs, server.argv)
         start_together(cluster.volumes)
-        if rebuilds:
+        if rebuild_index:
             shutil.rmtree(cluster.path("index"))
             run_larder("rebuild", "--db", cluster.path("index"), "--replicas", "1", "--subvolumes", "1",
                        "--volumes", cluster.names()[0], programs=programs)
@@ -131,7 +132,7 @@ class Stamps(ImportTest):
         self.assert_arrived(DELETED, RETAGGED)
         self.assertEqual(self.s3.head(CONFIRMED).headers["x-amz-object-lock-legal-hold"], "ON")
 
-    def test_the_stamps_of_release_1_4(self):
+    def test_an_import_recognizes_the_stamps_of_release_1_4(self):
         old_stamp = self.change_objects_and_import(build_release(RELEASE_1_4))
         self.assert_new_stamps(old_stamp)
         history = self.versions("/vault")
@@ -146,7 +147,7 @@ class Stamps(ImportTest):
         history = self.versions("/vault")
 
         for programs in self.earlier, BIN:
-            self.restart_as(programs, rebuilds=True)
+            self.restart_as(programs, rebuild_index=True)
             self.assert_intact(history)
         self.run_import(*SYNC_OPTIONS, copied=0, updated=0, deleted=0, unchanged=len(SURVIVORS))
         self.assert_intact(history)

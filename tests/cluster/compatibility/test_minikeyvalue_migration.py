@@ -17,41 +17,49 @@ class SubvolumesTest(ClusterTest):
         self.cluster.master.stop()
         self.keys = [b"/key/%d" % number for number in range(50)]
 
-    def write_index(self, *numbers):
-        """Writes an index whose keys are placed with each of these numbers of subvolumes in turn."""
-        names = self.cluster.names()
-        minikeyvalue.write_index(self.cluster.path("index"), {
-            key: minikeyvalue.record(placement(key, names, numbers[position % len(numbers)])[:2], b"x")
-            for position, key in enumerate(self.keys)})
+    def write_index(self, subvolumes_of_keys):
+        """Writes an index as minikeyvalue would. The argument maps each key to the number of subvolumes
+        with which it was placed."""
+        records = {}
+        for key, subvolumes in subvolumes_of_keys.items():
+            places = placement(key, self.cluster.names(), subvolumes)[:self.cluster.replicas]
+            records[key] = minikeyvalue.record(places, b"x")
+        minikeyvalue.write_index(self.cluster.path("index"), records)
 
-    def start_with(self, number):
-        """Starts a master with this --subvolumes. Returns its log if it refuses to start, and otherwise
-        None."""
+    def launch_master(self, subvolumes):
+        """Launches a master with an empty log, and does not wait for it."""
         pathlib.Path(self.cluster.path("master.log")).write_text("")
-        self.cluster.subvolumes = number
-        self.cluster.master = self.cluster.new_master()
-        self.cluster.master.start(wait=False)
-        try:
-            self.cluster.master.wait_ready()
-        except AssertionError:
-            self.cluster.master.process.wait(30)
-            log = self.cluster.master.log_text()
-            self.cluster.master = None
-            return log
+        self.cluster.subvolumes = subvolumes
+        return self.cluster.new_master().start(wait=False)
+
+    def assert_master_starts(self, subvolumes):
+        self.cluster.master = self.launch_master(subvolumes)
+        self.cluster.master.wait_ready()
         self.cluster.master.stop()
-        return None
+
+    def log_of_refused_start(self, subvolumes):
+        master = self.launch_master(subvolumes)
+        self.addCleanup(master.kill)
+        wait_for("the master refuses to start", lambda: not master.running(), explain=master.log_text)
+        return master.log_text()
 
     def test_another_number_is_refused(self):
         for made_with, given in ((10, 4), (10, 20), (10, 1), (1, 10), (24, 10)):
             with self.subTest(made_with=made_with, given=given):
-                self.write_index(made_with)
-                self.assertIn("made with --subvolumes %d:" % made_with, self.start_with(given) or "")
-                self.assertIsNone(self.start_with(made_with))
+                self.write_index(dict.fromkeys(self.keys, made_with))
+
+                log = self.log_of_refused_start(subvolumes=given)
+
+                self.assertIn(f"made with --subvolumes {made_with}:", log)
+                self.assert_master_starts(subvolumes=made_with)
 
     def test_a_store_that_has_used_two_numbers_starts_with_either(self):
-        self.write_index(10, 4)
-        self.assertIsNone(self.start_with(10))
-        self.assertIsNone(self.start_with(4))
+        even_keys = self.keys[0::2]
+        odd_keys = self.keys[1::2]
+        self.write_index(dict.fromkeys(even_keys, 10) | dict.fromkeys(odd_keys, 4))
+
+        self.assert_master_starts(subvolumes=10)
+        self.assert_master_starts(subvolumes=4)
 
 
 class CommandLineTest(ClusterTest):
@@ -60,36 +68,42 @@ class CommandLineTest(ClusterTest):
     def run_master(self, *args, **options):
         return run_command(BIN + "/larder-master", "-port", "0", "-voltimeout", "60s", *args, **options)
 
-    def test_rebalance_to_fewer_volumes(self):
+    def test_a_rebalance_that_leaves_out_a_volume_is_refused(self):
         cluster = self.new_cluster(volumes=3, replicas=1)
         for number in range(10):
             self.expect(cluster.put("/%d" % number, "value"), 201)
         cluster.master.stop()
-        common = ["-db", cluster.path("index"), "-replicas", "1", "-volumes"]
+        first, second, third = cluster.names()
+        options = ["-db", cluster.path("index"), "-replicas", "1"]
 
         # minikeyvalue emptied a volume that was left out. larder refuses, and names the command for that.
-        refused = self.run_master(*common, ",".join(cluster.names()[:2]), "rebalance", exit_status=FAILURE)
-        self.assertIn("larder drain " + cluster.names()[2], refused.stderr)
-        self.run_master(*common, ",".join(cluster.names()), "rebalance")
+        refusal = self.run_master(*options, "-volumes", f"{first},{second}", "rebalance", exit_status=FAILURE)
+        self.assertIn("larder drain " + third, refusal.stderr)
 
-    def test_verbose(self):
+        self.run_master(*options, "-volumes", f"{first},{second},{third}", "rebalance")
+
+    def test_v_for_verbose_is_accepted_anywhere(self):
         cluster = self.new_cluster(volumes=1, replicas=1)
         cluster.master.stop()
 
-        # minikeyvalue's -v, for verbose, is accepted anywhere.
-        argv = cluster.master.argv
-        cluster.master.argv = argv[:1] + ["-v"] + argv[1:] + ["-v", "server"]
+        program, *options = cluster.master.argv
+        cluster.master.argv = [program, "-v", *options, "-v", "server"]
         cluster.start_master()
+
+        self.expect(cluster.put("/a", "value"), 201)
+
+    def test_v_before_a_list_of_volumes_means_volumes(self):
+        cluster = self.new_cluster(volumes=1, replicas=1)
         self.expect(cluster.put("/a", "value"), 201)
         cluster.master.stop()
 
-        # Before a list of volumes, -v stands for --volumes.
-        at = argv.index("--volumes")
-        cluster.master.argv = argv[:at] + ["-v"] + argv[at + 1:]
+        position = cluster.master.argv.index("--volumes")
+        cluster.master.argv[position] = "-v"
         cluster.start_master()
+
         self.expect(cluster.get("/a"), 200)
 
-    def test_hangup(self):
+    def test_sighup_reopens_the_log(self):
         """logrotate renames the log, and then sends SIGHUP."""
         cluster = self.new_cluster(volumes=1, replicas=1)
         self.assertIn("event=listening", cluster.master.log_text())
@@ -117,10 +131,10 @@ class BackTest(ClusterTest):
         # minikeyvalue finds the newest objects with larder's index.
         cluster.wait_idle()
         cluster.master.stop()
-        theirs = minikeyvalue.Master(cluster.names(), replicas=2,
-                                     index=minikeyvalue.read_index(cluster.path("index")))
+        index = minikeyvalue.read_index(cluster.path("index"))
+        model = minikeyvalue.Master(cluster.names(), replicas=2, index=index)
         for key in keys:
-            response = theirs.get(key.encode())
+            response = model.get(key.encode())  # It returns a bare status if it does not redirect.
             self.assertEqual(getattr(response, "status", response), 200, key)
             self.assertEqual(response.body.decode(), "value of " + key)
 

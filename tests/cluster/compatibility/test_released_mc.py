@@ -10,11 +10,13 @@ from command_runner import run_command
 from harness import build_release, fetch
 from supervised import Endpoint, ServerTest
 
+RELEASE_1_4 = "7081097b"
+
 
 class ReleasedMcTest(ServerTest):
     def setUp(self):
         super().setUp()
-        self.script = pathlib.Path(build_release("7081097b")).parent / "tools/package/mc.sh"
+        self.script = pathlib.Path(build_release(RELEASE_1_4)).parent / "tools/package/mc.sh"
         self.store = self.local_machine(tls=False)  # Like MinIO, the image serves plain HTTP.
 
         # LARDER_BUCKETS creates the bucket "open", from which anyone may download.
@@ -47,18 +49,22 @@ class ReleasedMcTest(ServerTest):
         denial = self.store.root / "denial"
         denial.write_text('{"Version": "2012-10-17", "Statement": [{"Effect": "Deny", '
                           '"Action": "s3:GetObject", "Resource": "arn:aws:s3:::site/secret"}]}')
-        for command in ("mb store/site", f"admin policy create store denial {denial}",
-                        "admin user add store user hidden-key", "admin policy set store readonly user=user"):
-            self.mc(command)
+        self.mc("mb store/site")
+        self.mc(f"admin policy create store denial {denial}")
+        self.mc("admin user add store user hidden-key")
+        self.mc("admin policy set store readonly user=user")
         self.fill(self.store, {"/site/secret": b"x", "/site/open": b"x"})
 
-        # Concurrent commands lose no policy, and failed commands attach none.
-        self.simultaneously([f"admin policy attach store {names} --user user"
-                             for names in ("denial", "readwrite", "writeonly readonly", "readwrite")])
+        self.simultaneously(["admin policy attach store denial --user user",
+                             "admin policy attach store readwrite --user user",
+                             "admin policy attach store writeonly readonly --user user",
+                             "admin policy attach store readwrite --user user"])
 
-        # The policy "absent" does not exist.
+        # Two further commands fail. The policy "absent" does not exist.
         self.mc("admin policy attach store consoleAdmin absent --user user", exit_status=1)
         self.mc("admin policy attach store readonly --user app", exit_status=1)  # This is the root user.
+
+        # The concurrent commands have lost no policy, and the failed command has not attached consoleAdmin.
         info = self.store.s3().request("GET", "/minio/admin/v3/user-info", accessKey="user")
         self.assertCountEqual(json.loads(info.body)["policyName"].split(","),
                               ["denial", "readonly", "readwrite", "writeonly"])
@@ -73,7 +79,11 @@ class ReleasedMcTest(ServerTest):
         self.fill(self.store, {f"/site/{folder}/x": b"x" for folder in "abc"})
         for folder in "ab":
             self.mc(f"anonymous set download store/site/{folder}/")
-        self.simultaneously(["anonymous set none store/site/a/", "anonymous set none store/site/b/",
+
+        self.simultaneously(["anonymous set none store/site/a/",
+                             "anonymous set none store/site/b/",
                              "anonymous set download store/site/c/"])
-        self.assertEqual([fetch("GET", f"{self.url}/site/{folder}/x").status for folder in "abc"],
-                         [403, 403, 200])
+
+        self.expect(fetch("GET", self.url + "/site/a/x"), 403)
+        self.expect(fetch("GET", self.url + "/site/b/x"), 403)
+        self.expect(fetch("GET", self.url + "/site/c/x"), 200)

@@ -21,14 +21,37 @@ from shards import Groups, Shards, ShardsTest
 from timing import no_stalls, racing
 from waiting import wait_for, wait_for_log
 
-VALUES = {**{"/k%02d" % number: b"value %d" % number for number in range(20)},
-          "/ü /%41?": b"odd", "/" + "long" * 200: b"long", "/large": bytes(range(256)) * 8000}
-ENABLED = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+VALUES = {
+    **{"/k%02d" % number: b"value %d" % number for number in range(20)},
+    "/ü /%41?": b"odd",
+    "/" + "long" * 200: b"long",
+    "/large": bytes(range(256)) * 8000,
+}
+VERSIONING_ENABLED = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 
 
 def is_closed(port):
     with socket.socket() as probe:
         return probe.connect_ex(("127.0.0.1", port)) != 0
+
+
+def restart_server_as(server, programs):
+    server.stop()
+    server.argv = from_release(programs, server.argv)
+    server.start()
+
+
+def upgrade_only_the_master(store):
+    store.master.stop()
+    store.master.argv = from_release(BIN, store.master.argv)
+    store.start_master()
+
+
+def lose_and_rebuild_index(store):
+    store.lose_index(store.master)
+    store.run_larder("rebuild", "--db", store.path("index"), "--volumes", ",".join(store.names()),
+                     "--replicas", str(store.replicas), "--subvolumes", str(store.subvolumes))
+    store.start_master()
 
 
 class EveryRelease:
@@ -52,6 +75,9 @@ class EveryRelease:
                                master_options=["--overwrite", *master_options], **options)
         self.restart_as(store, self.earlier)
         store.wait_master_ready()
+
+        # /k00 is stored twice, so that the store has an overwritten object. soon() repeats a request while
+        # the key is busy.
         for key in "/k00", "/deleted", "/unlinked":
             self.expect(store.put(key, "before"), 201)
         for key, value in VALUES.items():
@@ -64,24 +90,27 @@ class EveryRelease:
         store.wait_master_ready()
         for key, value in VALUES.items():
             response = self.expect(store.get(key), 200)
-            self.assertEqual((response.body, response.headers["content-type"]), (value, "text/odd"), key)
+            self.assertEqual(response.body, value, key)
+            self.assertEqual(response.headers["content-type"], "text/odd", key)
         tail = self.expect(store.get("/large", Range="bytes=-300"), 206)
         self.assertEqual(tail.body, VALUES["/large"][-300:])
+
         self.assertEqual(set(store.list()["keys"]), set(VALUES))
         self.assertEqual(store.list(what="unlinked")["keys"], ["/unlinked"])
         store.wait_idle()
         store.run_larder("verify", "--deep")
 
-    def test_index_and_volumes(self):
+    def test_its_index_and_volumes_open_and_can_be_sharded(self):
         store = self.old_store()
         self.restart_as(store, BIN)
         self.assert_intact(store)
 
         # A new shard joins, and takes over some of the keys.
-        self.assertTrue(store.own_keys(store.join()))
+        shard = store.join()
+        self.assertTrue(store.own_keys(shard))
         self.assert_intact(store)
 
-    def test_backup(self):
+    def test_its_backup_is_restored(self):
         store = self.old_store()
         run_larder("backup", "-m", store.url, store.path("backup"), programs=self.earlier)
 
@@ -92,17 +121,19 @@ class EveryRelease:
         self.assert_intact(store)
 
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
-    def test_log_in_etcd(self):
-        """A new master follows the old one, and takes over."""
+    def test_a_new_master_follows_its_log_in_etcd_and_takes_over(self):
         store = self.old_store(Groups, masters=1, etcds=1)
+
+        # The old leader changes /k01 before the new master starts, and changes it back afterwards.
         self.soon(lambda: store.put("/k01", "meanwhile"), 201)
         with racing():  # The next PUT overlaps the new master's first moments.
             new = store.add_master().start()
         store.wait_master_ready()
         self.soon(lambda: store.put("/k01", VALUES["/k01"], Content_Type="text/odd"), 201)
+
         store.master.stop()
         self.assertIs(store.writer(), new)
-        store.url = new.url
+        store.url = new.url  # The test's requests now go to the new leader.
         self.assert_intact(store)
 
 
@@ -110,11 +141,12 @@ class UpgradeTest(EveryRelease, ShardsTest):
     EARLIER = "78e279e"  # Its records, backups, volume layout and log entries all have format 1.
 
     def versioned_store(self, kind=Shards, **options):
+        """Returns a store of this release, in which /bucket/key has the versions "old" and "new"."""
         store = self.new_store(kind, volumes=1, replicas=1, **options,
                                master_options=["--s3", str(free_port())])
         s3 = endpoint_of(store.master)
         self.expect(s3.put("/bucket"), 200)
-        self.soon(lambda: s3.put("/bucket", ENABLED, versioning=""), 200)
+        self.soon(lambda: s3.put("/bucket", VERSIONING_ENABLED, versioning=""), 200)
         for value in b"old", b"new":
             self.expect(s3.put("/bucket/key", value), 200)
         return store
@@ -123,12 +155,13 @@ class UpgradeTest(EveryRelease, ShardsTest):
         """Returns the master's command line for the earlier release, without --s3."""
         argv = from_release(self.earlier, master.argv)
         if "--s3" in argv:
-            at = argv.index("--s3")
-            del argv[at:at + 2]
+            position = argv.index("--s3")
+            del argv[position:position + 2]  # This removes the option and its port.
         return argv
 
-    def assert_refuses_index(self, store):
-        self.assertIn("open-failed", run_command(*self.as_earlier(store.master), exit_status=FAILURE).stderr)
+    def assert_earlier_master_refuses_index(self, store):
+        refusal = run_command(*self.as_earlier(store.master), exit_status=FAILURE)
+        self.assertIn("open-failed", refusal.stderr)
 
     def test_no_downgrade_after_versioning(self):
         store = self.versioned_store()
@@ -136,16 +169,17 @@ class UpgradeTest(EveryRelease, ShardsTest):
 
         # The earlier master refuses the index, and leaves it intact.
         store.master.stop()
-        self.assert_refuses_index(store)
+        self.assert_earlier_master_refuses_index(store)
         store.start_master()
         self.assertEqual(self.expect(store.get("/bucket/key"), 200).body, b"new")
 
         # The earlier release cannot restore the backup either, nor open the restored index.
         store.lose_index(store.master)
         restore = ["restore", store.path("backup"), "--db", store.path("index")]
-        self.assertIn("version 2", run_larder(*restore, programs=self.earlier, exit_status=FAILURE).stderr)
+        refusal = run_larder(*restore, programs=self.earlier, exit_status=FAILURE)
+        self.assertIn("version 2", refusal.stderr)  # Versioning has raised the version of the format.
         store.run_larder(*restore)
-        self.assert_refuses_index(store)
+        self.assert_earlier_master_refuses_index(store)
 
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
     def test_old_master_cannot_follow_versions(self):
@@ -159,12 +193,11 @@ class UpgradeTest(EveryRelease, ShardsTest):
         # Even a read that accepts stale data is not redirected to a file.
         self.assertNotEqual(store.get_at(old, "/bucket/key", "stale", follow=False).status, 302)
 
-    def test_new_master_with_old_volume_servers(self):
+    def test_a_new_master_works_with_old_volume_servers(self):
         """Old volume servers know no batches, so they must get one request at a time."""
         store = self.old_store()
-        store.master.stop()
-        store.master.argv = from_release(BIN, store.master.argv)
-        store.start_master()
+        upgrade_only_the_master(store)
+
         for volume in store.volumes:
             self.assertNotIn("batch_base", store.admin("/admin/health", volume))
         store.run_larder("bench", "--op", "cycle", "--count", "300", "--clients", "32")
@@ -177,36 +210,44 @@ class ShardedUpgradeTest(UpgradeTest):
 
     def test_concurrent_requests_with_metadata_to_old_volume_servers(self):
         store = self.old_store()
-        store.master.stop()
-        store.master.argv = from_release(BIN, store.master.argv)
-        store.start_master()
+        upgrade_only_the_master(store)
+
         Objects(self, store).cycle()  # It stores, reads and deletes objects concurrently.
 
-    def test_s3_objects_and_uploads(self):
+    def test_its_multipart_objects_and_open_uploads_survive_the_upgrade(self):
         store = self.new_store(volumes=2, subvolumes=2, start=False,
                                master_options=["--s3", str(free_port())])
         self.restart_as(store, self.earlier)
         store.wait_master_ready()
-        s3, parts = endpoint_of(store.master), [b"a" * (5 << 20), b"end"]
-        headers = {"x-amz-meta-owner": "ann", "cache-control": "max-age=7"}
+        s3 = endpoint_of(store.master)
         self.expect(s3.put("/bucket"), 200)
-        uploads = {key: text(self.expect(s3.post(key, None, headers, uploads=""), 200), "UploadId")
-                   for key in ("/bucket/completed", "/bucket/open")}
-        for key, upload in uploads.items():
-            for number, part in enumerate(parts, 1):
-                self.expect(s3.put(key, part, uploadId=upload, partNumber=number), 200)
-        self.expect(s3.complete("/bucket/completed", uploads["/bucket/completed"], parts), 200)
+        parts = [b"a" * (5 << 20), b"end"]
+        headers = {"x-amz-meta-owner": "ann", "cache-control": "max-age=7"}
 
+        def upload_parts(key):
+            response = self.expect(s3.post(key, None, headers, uploads=""), 200)
+            upload = text(response, "UploadId")
+            for number, part in enumerate(parts, start=1):
+                self.expect(s3.put(key, part, uploadId=upload, partNumber=number), 200)
+            return upload
+
+        # The earlier release completes one upload, and this release completes the other.
+        completed_upload = upload_parts("/bucket/completed")
+        open_upload = upload_parts("/bucket/open")
+        self.expect(s3.complete("/bucket/completed", completed_upload, parts), 200)
         self.restart_as(store, BIN)
         store.wait_master_ready()
-        self.expect(s3.complete("/bucket/open", uploads["/bucket/open"], parts), 200)
-        for key in uploads:
+        self.expect(s3.complete("/bucket/open", open_upload, parts), 200)
+
+        for key in "/bucket/completed", "/bucket/open":
             response = self.expect(s3.get(key), 200)
             self.assertTrue(response.body == b"".join(parts), key)
-            self.assertLessEqual({**headers, "etag": joined_etag(parts)}.items(), response.headers.items())
+            self.assertEqual(response.headers["etag"], joined_etag(parts))
+            for name, value in headers.items():
+                self.assertEqual(response.headers[name], value)
             self.assertEqual(self.expect(s3.get(key, partNumber=2), 206).body, b"end")
 
-    def test_shards_and_their_backup(self):
+    def test_its_shards_are_upgraded_in_turn_and_restored_from_its_backup(self):
         store = self.old_store()
         shard = store.new_shard()
         shard.argv = from_release(self.earlier, shard.argv)
@@ -220,9 +261,7 @@ class ShardedUpgradeTest(UpgradeTest):
         self.restart_as(store, BIN)
         wait_for("the status cannot tell what the old shard survives",
                  lambda: "too old" in store.admin("/admin/status")["survives"]["text"])
-        shard.stop()
-        shard.argv = from_release(BIN, shard.argv)
-        shard.start()
+        restart_server_as(shard, BIN)
         wait_for("both shards are up", lambda: store.run_larder("status", exit_status=ANY).exit_status == 0)
         self.assertEqual(store.own_keys(shard), own_keys)
         self.assert_intact(store)
@@ -254,80 +293,85 @@ class VersionedUpgradeTest(EveryRelease, HistoryTest, ShardsTest):
         "retention": b"<Retention><Mode>COMPLIANCE</Mode>"
                      b"<RetainUntilDate>2140-01-01T00:00:00Z</RetainUntilDate></Retention>"}
 
-    def test_checksums_in_both_forms_of_the_compact_attribute(self):
-        """Each release serves the other's replicas, and takes none of them for corrupt."""
+    def test_each_release_serves_the_checksums_in_the_attributes_of_the_other(self):
         store = self.new_store(**with_endpoint(volumes=1, replicas=1, start=False))
-        s3, objects = endpoint_of(store.master), {}
+        s3 = endpoint_of(store.master)
+        old_key = "/bucket/text"
+        new_key = "/bucket/packed"
 
-        def put(key):
-            """Stores an object with a checksum, and returns the names of its file's attributes."""
+        def headers_of(key):
+            """Each object's content is its key."""
             crc = b64(zlib.crc32(key.encode()).to_bytes(4, "big"))
-            self.ok(s3.put(key, key.encode(), {"x-amz-checksum-crc32": crc, "content-type": "text/odd"}))
-            objects[key] = {"x-amz-checksum-crc32": crc, "content-type": "text/odd"}
-            return sorted(os.listxattr(*files_of(store, key)))
+            return {"x-amz-checksum-crc32": crc, "content-type": "text/odd"}
 
-        def assert_served():
+        def attributes_of(key):
+            [path] = files_of(store, key)
+            return sorted(os.listxattr(path))
+
+        def assert_both_are_intact_and_served():
             store.run_larder("scrub", "--wait")
             store.run_larder("verify", "--deep")
-            for key, headers in objects.items():
+            for key in old_key, new_key:
                 response = self.ok(s3.get(key, {"x-amz-checksum-mode": "ENABLED"}))
                 self.assertEqual(response.body, key.encode())
-                self.assertLessEqual(headers.items(), response.headers.items())
+                for name, value in headers_of(key).items():
+                    self.assertEqual(response.headers[name], value)
 
+        # The earlier release stores an object.
         self.restart_as(store, self.earlier)
         store.settle()
         self.ok(s3.put("/bucket"))
-        self.assertEqual(put("/bucket/text"), ["user.larder." + name for name in self.ATTRIBUTES])
+        self.ok(s3.put(old_key, old_key.encode(), headers_of(old_key)))
+        self.assertEqual(attributes_of(old_key), ["user.larder." + name for name in self.ATTRIBUTES])
+
+        # This release stores another object, and packs everything into one attribute.
         self.restart_as(store, BIN)
         store.settle()
-        self.assertEqual(put("/bucket/packed"), ["user.larder.info"])  # This release packs them into one.
-        store.lose_index(store.master)
-        store.run_larder("rebuild", "--db", store.path("index"), "--volumes", ",".join(store.names()),
-                         "--replicas", "1", "--subvolumes", "2")
-        store.start_master()
-        assert_served()
+        self.ok(s3.put(new_key, new_key.encode(), headers_of(new_key)))
+        self.assertEqual(attributes_of(new_key), ["user.larder.info"])
+
+        # After a rebuild, the headers can only have come from the attributes.
+        lose_and_rebuild_index(store)
+        assert_both_are_intact_and_served()
 
         # The earlier volume server serves both forms too.
-        volume = store.volumes[0]
-        volume.stop()
-        volume.argv = from_release(self.earlier, volume.argv)
-        volume.start()
+        restart_server_as(store.volumes[0], self.earlier)
         store.settle()
-        assert_served()
+        assert_both_are_intact_and_served()
 
-    def test_versions_locks_and_settings(self):
+    def test_its_versions_locks_and_settings_survive_the_upgrade_and_a_rebuild(self):
         store = self.new_store(**with_endpoint(volumes=2, subvolumes=2, start=False,
                                                volume_options=self.VOLUME_OPTIONS))
         self.restart_as(store, self.earlier)
         store.settle()
         self.use_new_bucket(store.master)
-        key = self.fill()[0]  # fill() writes versions, and notes them for assert_histories().
-        documents = [(self.bucket, *item) for item in self.SETTINGS.items()]
-        documents += [(key, *item) for item in self.PROPERTIES.items()]
-        for path, name, body in documents:
-            body = body.replace(b"BUCKET", self.bucket[1:].encode())
-            self.expect(self.s3.put(path, body, **{name: ""}), 200, 204)
+        key = self.fill()[0]  # fill() writes versions of some keys, and notes them for assert_histories().
+        newest_version = list(self.histories[key])[-1]
 
-        def read_documents():
-            return [self.ok(self.s3.get(path, **{name: ""})).body for path, name, _ in documents]
+        # Each document is addressed by its name in the query, as in /bucket?lifecycle.
+        for name, body in self.SETTINGS.items():
+            body = body.replace(b"BUCKET", self.bucket.removeprefix("/").encode())
+            self.expect(self.s3.put(self.bucket, body, **{name: ""}), 200, 204)
+        for name, body in self.PROPERTIES.items():
+            self.expect(self.s3.put(key, body, **{name: ""}), 200, 204)
 
-        before = read_documents()
+        def read_documents(path, names):
+            return {name: self.ok(self.s3.get(path, **{name: ""})).body for name in names}
+
+        settings = read_documents(self.bucket, self.SETTINGS)
+        properties = read_documents(key, self.PROPERTIES)
 
         def assert_unchanged():
             store.settle()
             self.assert_histories()
-            self.assertEqual(read_documents(), before)
+            self.assertEqual(read_documents(self.bucket, self.SETTINGS), settings)
+            self.assertEqual(read_documents(key, self.PROPERTIES), properties)
+            self.expect(self.s3.delete(key, versionId=newest_version), 403)  # It is still locked.
 
-            # The newest version is still locked.
-            self.expect(self.s3.delete(key, versionId=list(self.histories[key])[-1]), 403)
-
-        # Everything survives the upgrade, and then a rebuild.
         self.restart_as(store, BIN)
         assert_unchanged()
-        store.lose_index(store.master)
-        store.run_larder("rebuild", "--db", store.path("index"), "--volumes", ",".join(store.names()),
-                         "--replicas", "2", "--subvolumes", "2")
-        store.start_master()
+
+        lose_and_rebuild_index(store)
         assert_unchanged()
 
 
@@ -345,7 +389,7 @@ class FailoverUpgradeTest(VersionedUpgradeTest):
                       b"</ServerSideEncryptionConfiguration>"}
 
     @no_stalls
-    def test_audit_position(self):
+    def test_an_audit_that_it_has_interrupted_resumes_after_the_upgrade(self):
         """The audit resumes a minute after the start, so only `make soak` waits for that."""
         # The paused volume must not count as down, because the audit would skip it and finish.
         store = self.old_store(master_options=["--voltimeout", "60s"])
@@ -389,17 +433,19 @@ class NotifyingUpgradeTest(EveryRelease, ShardsTest):
         store = self.new_store(volumes=3, replicas=2, subvolumes=2, start=False)
         self.restart_as(store, self.earlier)
         store.settle()
-        names, lost = store.names(), store.volumes[-1]
+        names = store.names()
+        lost = store.volumes[-1]
         for key, value in VALUES.items():
             self.expect(store.put(key, value), 201)
 
         # The earlier release gives up a volume.
-        lists = [pathlib.Path(volume.dir, ".larder/members") for volume in store.volumes]
-        wait_for("the volumes have the member list", lambda: all(path.exists() for path in lists))
+        member_lists = [pathlib.Path(volume.dir, ".larder/members") for volume in store.volumes]
+        wait_for("the volumes have the member list", lambda: all(path.exists() for path in member_lists))
+        surviving_lists = member_lists[:-1]
         lost.kill()
         store.run_larder("remove-volume", "--lost", "--yes", lost.address)
         wait_for("the other volumes know of the loss",
-                 lambda: all("given_up" in path.read_text() for path in lists[:-1]))
+                 lambda: all("given_up" in path.read_text() for path in surviving_lists))
 
         # After the upgrade, neither `add-volume` nor a rebuild accepts that volume.
         self.restart_as(store, BIN)

@@ -1,19 +1,21 @@
 """A multipart upload that an earlier release began can be completed during and after an upgrade.
 
 On ext4, a volume server writes parts in place: into one shared file that becomes the object. The part's own
-file is then only a stub without the content. uploads_on() lists the uploads that have such parts. Commit
-4fd1e56f (release 1.5.0) knows no stubs, and dd3da6e7 (1.6.0) writes them.
+file is then only a stub without the content. uploads_on() lists the uploads that have such parts.
 """
 from harness import build_release, from_release, start_together
 from placed_parts import MIB, ON_ANY_EXT4, content, is_on_ext4, uploads_on
 from s3 import S3Test, text, with_endpoint
 
-PARTS = [content(1), content(2), content(3, MIB + 1)]
+WITHOUT_STUBS = "4fd1e56f"  # release 1.5.0
+WITH_STUBS = "dd3da6e7"  # release 1.6.0
+PARTS = [content(variant=1), content(variant=2), content(variant=3, size=MIB + 1)]
 
 
 class UpgradedUploads(S3Test):
     def finish(self, key, upload):
-        for number, part in enumerate(PARTS[1:], 2):
+        """Completes an upload that has only its first part, and checks the object."""
+        for number, part in enumerate(PARTS[1:], start=2):
             self.ok(self.s3.put(key, part, uploadId=upload, partNumber=number))
         self.ok(self.s3.complete(key, upload, PARTS))
         self.assert_object(key, b"".join(PARTS))
@@ -27,19 +29,22 @@ class UpgradedUploads(S3Test):
         has_stubs = bool(uploads_on(volume))
 
         volume.stop()
-        volume.argv = from_release(build_release("4fd1e56f"), volume.argv)
+        volume.argv = from_release(build_release(WITHOUT_STUBS), volume.argv)
         volume.start()
         cluster.settle()
 
         self.assert_object(self.bucket + "/finished", b"".join(PARTS))
         response = self.s3.complete(self.bucket + "/open", upload, PARTS)
-        self.assertEqual(text(response, "Code"), "InvalidPart" if has_stubs else None)
+        if has_stubs:
+            self.assertEqual(text(response, "Code"), "InvalidPart")
+        else:  # On other file systems, the parts are ordinary files, which the earlier release can join.
+            self.assertIsNone(text(response, "Code"))
 
-    def test_parts_in_files_of_their_own(self):
-        self.finish_after_each_server(build_release("4fd1e56f"), places_parts=False)
+    def test_an_upload_with_parts_in_separate_files_survives_the_upgrade(self):
+        self.finish_after_each_server(build_release(WITHOUT_STUBS), places_parts=False)
 
-    def test_parts_in_place(self):
-        self.finish_after_each_server(build_release("dd3da6e7"), places_parts=True)
+    def test_an_upload_with_parts_in_place_survives_the_upgrade(self):
+        self.finish_after_each_server(build_release(WITH_STUBS), places_parts=True)
 
     def finish_after_each_server(self, release, places_parts):
         """The release begins an upload for each server. One is finished after each server's upgrade."""
@@ -57,6 +62,7 @@ class UpgradedUploads(S3Test):
         for volume in cluster.volumes:
             self.assertEqual(bool(uploads_on(volume)), places_parts and is_on_ext4(volume))
 
+        # The master is upgraded between the volume servers, so that it meets both releases.
         for server, command, upload in zip(servers, new_commands, uploads):
             cluster.client.close()
             server.stop()
