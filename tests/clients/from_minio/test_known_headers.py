@@ -8,6 +8,7 @@ import itertools
 import pathlib
 import re
 import zlib
+from typing import NamedTuple
 from urllib.parse import parse_qsl
 
 from client_keys import encryption_that_blocks, sse_c_headers
@@ -19,28 +20,61 @@ from s3 import S3, b64, delete_document, text
 from sessions import policy, statement
 from waiting import wait_for
 
-PAST, FUTURE = "Mon, 01 Jan 2001 00:00:00 GMT", "Fri, 01 Jan 2100 00:00:00 GMT"
+PAST = "Mon, 01 Jan 2001 00:00:00 GMT"
+FUTURE = "Fri, 01 Jan 2100 00:00:00 GMT"
 SSE = "x-amz-server-side-encryption"
 
 # Each of these names follows "x-amz-". In all values, {bucket} and {crc} depend on the request.
 SINGLE = {
-    "acl": "private", "api-version": "2006-03-01", "bucket-namespace": "global",
-    "bucket-object-lock-enabled": "true", "bucket-object-lock-token": "token",
-    "bypass-governance-retention": "true", "cf-id": "1", "checksum-algorithm": "CRC32",
-    "checksum-crc32": "{crc}", "checksum-mode": "ENABLED", "confirm-remove-self-bucket-access": "true",
-    "copy-source": "{bucket}/source", "copy-source-if-match": "*", "copy-source-if-modified-since": PAST,
-    "copy-source-if-none-match": '"0"', "copy-source-if-unmodified-since": FUTURE,
-    "copy-source-range": "bytes=0-1", "expected-bucket-owner": "1", "id-2": "1", "larder-import": "1",
-    "max-parts": "1", "meta-colour": "blue", "metadata-directive": "REPLACE", "mfa": "1 2",
-    "mp-object-size": "5", "object-annotation-directive": "COPY", "object-attributes": "ETag",
-    "object-lock-event-hold": "OFF", "object-ownership": "ObjectWriter",
-    "optional-object-attributes": "RestoreStatus", "part-number-marker": "0", "request-id": "1",
-    "request-payer": "requester", "sdk-checksum-algorithm": "CRC32", "sdk-invocation-id": "1",
-    "sdk-request": "attempt=1", "sdk-retry": "0/0", "server-side-encryption": "AES256",
-    "server-side-encryption-bucket-key-enabled": "true", "skip-destination-validation": "true",
-    "source-expected-bucket-owner": "1", "storage-class": "STANDARD", "tagging": "a=b",
-    "tagging-directive": "REPLACE", "te": "append-md5",
-    "transition-default-minimum-object-size": "varies_by_storage_class", "user-agent": "sdk"}
+    "acl": "private",
+    "api-version": "2006-03-01",
+    "bucket-namespace": "global",
+    "bucket-object-lock-enabled": "true",
+    "bucket-object-lock-token": "token",
+    "bypass-governance-retention": "true",
+    "cf-id": "1",
+    "checksum-algorithm": "CRC32",
+    "checksum-crc32": "{crc}",
+    "checksum-mode": "ENABLED",
+    "confirm-remove-self-bucket-access": "true",
+    "copy-source": "{bucket}/source",
+    "copy-source-if-match": "*",
+    "copy-source-if-modified-since": PAST,
+    "copy-source-if-none-match": '"0"',
+    "copy-source-if-unmodified-since": FUTURE,
+    "copy-source-range": "bytes=0-1",
+    "expected-bucket-owner": "1",
+    "id-2": "1",
+    "larder-import": "1",
+    "max-parts": "1",
+    "meta-colour": "blue",
+    "metadata-directive": "REPLACE",
+    "mfa": "1 2",
+    "mp-object-size": "5",
+    "object-annotation-directive": "COPY",
+    "object-attributes": "ETag",
+    "object-lock-event-hold": "OFF",
+    "object-ownership": "ObjectWriter",
+    "optional-object-attributes": "RestoreStatus",
+    "part-number-marker": "0",
+    "request-id": "1",
+    "request-payer": "requester",
+    "sdk-checksum-algorithm": "CRC32",
+    "sdk-invocation-id": "1",
+    "sdk-request": "attempt=1",
+    "sdk-retry": "0/0",
+    "server-side-encryption": "AES256",
+    "server-side-encryption-bucket-key-enabled": "true",
+    "skip-destination-validation": "true",
+    "source-expected-bucket-owner": "1",
+    "storage-class": "STANDARD",
+    "tagging": "a=b",
+    "tagging-directive": "REPLACE",
+    "te": "append-md5",
+    "transition-default-minimum-object-size": "varies_by_storage_class",
+    "user-agent": "sdk",
+}
+# Each entry is a set of headers that are sent together, under a label.
 HEADERS = {name: {"x-amz-" + name: value} for name, value in SINGLE.items()} | {
     "key": sse_c_headers(),
     "copy-source-key": sse_c_headers(source=True),
@@ -64,29 +98,48 @@ PER_REQUEST = {"x-amz-date", "x-amz-content-sha256", "x-amz-decoded-content-leng
                "x-amz-trailer"}
 
 UPLOADS = "PutObject|CopyObject|UploadPart(Copy)?|(Create|Complete)MultipartUpload"
-# Each row has patterns for the headers and for the operations, and the reason.
+
+
+class Refusal(NamedTuple):
+    labels: str  # a pattern for labels in HEADERS
+    operations: str  # a pattern for the names of S3 operations
+    reason: str
+
+    def covers(self, label, operation_name):
+        return re.fullmatch(self.labels, label) and re.fullmatch(self.operations, operation_name)
+
+
 ONLY_LARDER_REFUSES = [
-    ("if-(match|none-match|unmodified-since)", "CreateBucket|(Put|Delete)(?!Object$).+",
-     "larder cannot check a condition for this change, and would make the change unconditionally."),
-    ("larder-import", "(Put|Delete|Copy|Create|Complete).+",
-     "Only `larder import` sends this header, which is a condition too. MinIO does not know it."),
-    ("(content-)?range", f"{UPLOADS}|DeleteObjects?",
-     "The client would expect a partial change, and would lose the whole object."),
-    ("kms", UPLOADS, "larder has no KMS, and success would seem to confirm the encryption."),
-    ("retention|hold", "PutObject(Retention|LegalHold)",
-     "The lock comes from the body, so the header's protection would be missing."),
-    ("retention|hold", "CreateBucket", "The client would expect a bucket that protects its objects."),
-    ("acl|grants", "Put(Bucket|Object)Acl", "The header and the body are two different ACLs."),
-    ("checksum-crc32", "CreateMultipartUpload", "The checksum would never be verified."),
-    ("copy-source", "PutObject|UploadPart", "The request would be a copy, and its body would be lost."),
-    ("copy-source", "CreateBucket", "A copy whose target lacks the object's name would seem to succeed."),
-    ("copy-source-(if-.+|range)", "PutObject|UploadPart",
-     "A copy that has lost its source would replace the object, unconditionally."),
-    ("copy-source-range", "CopyObject", "The copy would contain more than the client has asked for."),
-    ("copy-source-key", "PutObject|UploadPart",
-     "The only encryption key is in the wrong headers, so the data would be stored as plain text."),
-    ("copy-source-key|both-keys", "UploadPartCopy",
-     "The source is not encrypted, and success would seem to confirm that it is."),
+    Refusal(labels="if-(match|none-match|unmodified-since)",
+            operations="CreateBucket|(Put|Delete)(?!Object$).+",
+            reason="larder cannot check a condition for this change, and would make it unconditionally."),
+    Refusal(labels="larder-import", operations="(Put|Delete|Copy|Create|Complete).+",
+            reason="Only `larder import` sends this header, which is a condition too. MinIO ignores it."),
+    Refusal(labels="(content-)?range", operations=f"{UPLOADS}|DeleteObjects?",
+            reason="The client would expect a partial change, and would lose the whole object."),
+    Refusal(labels="kms", operations=UPLOADS,
+            reason="larder has no KMS, and success would seem to confirm the encryption."),
+    Refusal(labels="retention|hold", operations="PutObject(Retention|LegalHold)",
+            reason="The lock comes from the body, so the header's protection would be missing."),
+    Refusal(labels="retention|hold", operations="CreateBucket",
+            reason="The client would expect a bucket that protects its objects."),
+    Refusal(labels="acl|grants", operations="Put(Bucket|Object)Acl",
+            reason="The header and the body are two different ACLs."),
+    Refusal(labels="checksum-crc32", operations="CreateMultipartUpload",
+            reason="The checksum would never be verified."),
+    Refusal(labels="copy-source", operations="PutObject|UploadPart",
+            reason="The request would be a copy, and its body would be lost."),
+    Refusal(labels="copy-source", operations="CreateBucket",
+            reason="A copy whose target lacks the object's name would seem to succeed."),
+    Refusal(labels="copy-source-(if-.+|range)", operations="PutObject|UploadPart",
+            reason="A copy that has lost its source would replace the object, unconditionally."),
+    Refusal(labels="copy-source-range", operations="CopyObject",
+            reason="The copy would contain more than the client has asked for."),
+    Refusal(labels="copy-source-key", operations="PutObject|UploadPart",
+            reason="The only encryption key is in the wrong headers, so the data would be stored as plain "
+                   "text."),
+    Refusal(labels="copy-source-key|both-keys", operations="UploadPartCopy",
+            reason="The source is not encrypted, and success would seem to confirm that it is."),
 ]
 
 TAGS = b"<Tagging><TagSet><Tag><Key>a</Key><Value>b</Value></Tag></TagSet></Tagging>"
@@ -123,7 +176,9 @@ def is_served(response):
 class Client(S3):
     """Keeps its connection, because thousands of TLS handshakes would be most of the test's cost."""
 
-    region, connection, numbers = REGION, None, itertools.count()
+    region = REGION
+    connection = None
+    bucket_numbers = itertools.count()
 
     def close(self):
         if self.connection:
@@ -133,7 +188,8 @@ class Client(S3):
     def request(self, method, path, body=None, fields=None, **query):
         if body:
             fields = {"content-md5": b64(hashlib.md5(body).digest()), **(fields or {})}
-        self.connection = self.connection or Raw(self.port, 120, tls=True)
+        if not self.connection:
+            self.connection = Raw(self.port, 120, tls=True)  # The timeout is in seconds.
         self.connection.send(self.request_head(method, path, body, fields, **query) + (body or b""))
         response = self.connection.answer(method)
         if response.headers.get("connection") == "close":
@@ -148,7 +204,7 @@ class Client(S3):
 
     def name_bucket(self):
         """Chooses an unused name for the bucket of the next requests."""
-        self.bucket = f"bucket-{next(self.numbers)}"
+        self.bucket = f"bucket-{next(self.bucket_numbers)}"
 
     def fill_new_bucket(self):
         self.name_bucket()
@@ -158,8 +214,10 @@ class Client(S3):
 
     def prepare_upload(self, name, path, headers):
         """Returns the query and the body. The upload gets the key and the lock that the request repeats."""
-        repeated = {header: headers[header] for header in (*sse_c_headers(), MODE, UNTIL, HOLD) if header in headers}
-        query = {"uploadId": text(self.prepare("POST", path, b"", repeated, uploads=""), "UploadId")}
+        repeated = {header: headers[header] for header in (*sse_c_headers(), MODE, UNTIL, HOLD)
+                    if header in headers}
+        created = self.prepare("POST", path, b"", repeated, uploads="")
+        query = {"uploadId": text(created, "UploadId")}
         if name.startswith("UploadPart"):
             query["partNumber"] = 1
         if name != "CompleteMultipartUpload":
@@ -170,7 +228,8 @@ class Client(S3):
 
     def call(self, operation, headers):
         """Sends a valid request for one of botocore's operations, with these further headers."""
-        name, required = operation.name, operation.input_shape.required_members
+        name = operation.name
+        required = operation.input_shape.required_members
         if name in ("CreateBucket", "DeleteBucket"):
             self.name_bucket()
         path, _, fixed = operation.http["requestUri"].partition("?")
@@ -207,7 +266,8 @@ class KnownHeaders(ClientTest):
         return client
 
     def connect_to_larder(self):
-        client = self.connect(int(self.cluster.s3_address.rpartition(":")[2]), (KEY, SECRET))
+        _, _, port = self.cluster.s3_address.rpartition(":")
+        client = self.connect(int(port), (KEY, SECRET))
         # Wait until the store accepts objects with a client's encryption key.
         client.prepare("PUT", "/probe")
         wait_for("the store accepts keys", lambda: client.put("/probe/k", b"", sse_c_headers()).status == 200)
@@ -218,7 +278,7 @@ class KnownHeaders(ClientTest):
         minio.restart_with_tls(CA)
         return self.connect(minio.port, minio.s3.account)
 
-    def differences(self, operation, larder, minio):
+    def refusals_only_by_larder(self, operation, larder, minio):
         """Returns larder's response for each entry of HEADERS that only larder refuses."""
         larder.fill_new_bucket()
         plain = larder.call(operation, {})
@@ -232,23 +292,25 @@ class KnownHeaders(ClientTest):
         minio_has_it = is_served(minio.call(operation, {}))
         found = {}
         for label, headers in HEADERS.items():
-            ours, theirs = larder.call(operation, headers), minio.call(operation, headers)
-            is_refused = ours.status >= 400 and ours.status != plain.status
-            if is_refused and (is_served(theirs) or not minio_has_it):
-                found[label] = ours
+            on_larder = larder.call(operation, headers)
+            on_minio = minio.call(operation, headers)
+            is_refused = on_larder.status >= 400 and on_larder.status != plain.status
+            if is_refused and (is_served(on_minio) or not minio_has_it):
+                found[label] = on_larder
         return found
 
-    def test_every_header_with_every_operation(self):
-        minio, larder = self.connect_to_minio(), self.connect_to_larder()
+    def test_every_refusal_that_minio_lacks_has_a_reason(self):
+        minio = self.connect_to_minio()
+        larder = self.connect_to_larder()
         model = self.cluster.boto3().meta.service_model
 
-        unexplained, unused = [], set(ONLY_LARDER_REFUSES)
+        unexplained = []
+        unused = set(ONLY_LARDER_REFUSES)
         for operation in map(model.operation_model, model.operation_names):
             if operation.deprecated:
                 continue
-            for label, response in self.differences(operation, larder, minio).items():
-                rows = {row for row in ONLY_LARDER_REFUSES
-                        if re.fullmatch(row[0], label) and re.fullmatch(row[1], operation.name)}
+            for label, response in self.refusals_only_by_larder(operation, larder, minio).items():
+                rows = {row for row in ONLY_LARDER_REFUSES if row.covers(label, operation.name)}
                 unused -= rows
                 if not rows:
                     message = text(response, "Message") if response.body else ""
@@ -263,6 +325,8 @@ class KnownHeaders(ClientTest):
                  "master/s3/header_rules.c", "master/s3/header_rules.h", "master/s3/objects/properties.h")
         source = "".join(pathlib.Path(ROOT, file).read_text() for file in files)
         known = set(re.findall(r'x-amz-[\w-]*\w(?=[ ="])', source))
-        self.assertGreater(len(known), 50)
+        self.assertGreater(len(known), 50)  # The pattern still finds the names.
+
+        never_sent = known.difference(PER_REQUEST, *HEADERS.values())
         # larder has no appends, and only checks that their header is not empty.
-        self.assertEqual(known.difference(PER_REQUEST, *HEADERS.values()), {"x-amz-write-offset-bytes"})
+        self.assertEqual(never_sent, {"x-amz-write-offset-bytes"})

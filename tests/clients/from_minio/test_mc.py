@@ -91,7 +91,9 @@ class Store:
     """Collects what a client can observe."""
 
     def __init__(self, test, url):
-        self.url, self.root, self.seen = url, Endpoint(url, (ROOT_USER, ROOT_PASSWORD)), {}
+        self.url = url
+        self.root = Endpoint(url, (ROOT_USER, ROOT_PASSWORD))
+        self.seen = {}
         self.home = pathlib.Path(test.enterContext(tempfile.TemporaryDirectory()))
         self.environment = mc_environment(test, self.home, url)
         for name, document in POLICIES.items():
@@ -101,60 +103,91 @@ class Store:
         """Runs a line of shell, in which mc's alias `store` is this store."""
         return run_command("sh", "-c", line, env=self.environment, cwd=self.home, **options)
 
-    def record(self, step, script):
-        """Notes the result of each line of the script, and then what each user may do."""
+    def record_script(self, step, script):
+        """Notes the exit status of each line, and its JSON output if it succeeds."""
         for number, line in enumerate(script.strip().splitlines()):
-            done = self.run_line(line, exit_status=ANY)
-            output = sorted(done.stdout.splitlines()) if "--json" in line and not done.exit_status else []
-            self.seen[step, number, line] = done.exit_status, list(map(json.loads, output))
+            finished = self.run_line(line, exit_status=ANY)
+            documents = []
+            if "--json" in line and finished.exit_status == 0:
+                documents = [json.loads(text) for text in sorted(finished.stdout.splitlines())]
+            self.seen[step, number, line] = finished.exit_status, documents
 
-        for key in ("/uploads/k", "/uploads/kept/k", "/reports/k"):
-            for user in ("app", "reader", "thumbs", "backup", "writer", "idle"):
-                self.root.put(key, b"v")
-                client, bucket = Endpoint(self.url, (user, SECRET)), "/" + key.split("/")[1]
-                self.seen[step, user, key] = [response.status for response in (
-                    client.get(key), client.put(key, b"v"), client.get(bucket), client.delete(key))]
+    def record_permissions(self, step):
+        """Notes the statuses that each user gets for each object."""
+        for bucket, name in ("/uploads", "k"), ("/uploads", "kept/k"), ("/reports", "k"):
+            key = f"{bucket}/{name}"
+            for user in "app", "reader", "thumbs", "backup", "writer", "idle":
+                self.root.put(key, b"v")  # The previous user may have deleted it.
+                client = Endpoint(self.url, (user, SECRET))
+                self.seen[step, user, key] = {
+                    "get": client.get(key).status,
+                    "put": client.put(key, b"v").status,
+                    "list": client.get(bucket).status,
+                    "delete": client.delete(key).status,
+                }
 
-    def act_as_other_releases(self):
-        """Sends the requests of other releases of mc, and adds the users idle and writer in that way.
+    def add_users_as_other_releases_of_mc(self):
+        """Adds the users idle and writer with the requests of other releases of mc.
 
         A FIPS build encrypts with PBKDF2, an old mc has `policy set`, and the last request uses version 4 of
         the admin API. The spaces fill the first encrypted fragment, which has 16 KiB.
         """
         body = b" " * 20000 + json.dumps({"secretKey": SECRET, "status": "enabled"}).encode()
-        self.seen["other releases"] = [response.status for response in (
-            call(self.root, "PUT", "add-user", encrypt(ROOT_PASSWORD, body), accessKey="idle"),
-            call(self.root, "PUT", "add-user", encrypt(ROOT_PASSWORD, body), accessKey="writer"),
-            call(self.root, "PUT", "set-user-or-group-policy", userOrGroup="writer", policyName="writeonly",
-                 isGroup="false"),
-            self.root.get(PATH.replace("v3", "v4") + "list-users", AGENT))]
+        responses = {
+            "add idle": call(self.root, "PUT", "add-user", encrypt(ROOT_PASSWORD, body), accessKey="idle"),
+            "add writer": call(self.root, "PUT", "add-user", encrypt(ROOT_PASSWORD, body),
+                               accessKey="writer"),
+            "policy set": call(self.root, "PUT", "set-user-or-group-policy", userOrGroup="writer",
+                               policyName="writeonly", isGroup="false"),
+            "version 4": self.root.get(PATH.replace("v3", "v4") + "list-users", AGENT),
+        }
+        self.seen["other releases"] = {name: response.status for name, response in responses.items()}
 
     def observe(self):
-        self.act_as_other_releases()
-        for step, script in (("first", INIT), ("second", INIT), ("changes", CHANGES), ("removals", REMOVALS)):
-            self.record(step, script)
+        self.add_users_as_other_releases_of_mc()
+        scripts = {"first init": INIT, "second init": INIT, "changes": CHANGES, "removals": REMOVALS}
+        for step, script in scripts.items():
+            self.record_script(step, script)
+            self.record_permissions(step)
         return self.seen
 
 
 class InitScript(ServerTest):
     maxDiff = None
 
-    def test_same_results_as_on_minio(self):
-        # Both stores serve plain HTTP, as MinIO does by default.
-        minio, machine = Store(self, Minio(self).url), self.local_machine(tls=False)
+    def start_larder(self):
+        """It serves plain HTTP, as MinIO does by default."""
+        machine = self.local_machine(tls=False)
         machine.start("--no-tls", "data",
                       env=["MINIO_ROOT_USER=" + ROOT_USER, "MINIO_ROOT_PASSWORD=" + ROOT_PASSWORD])
-        larder = Store(self, machine.settings["s3"])
-        with ThreadPoolExecutor(2) as pool:
-            expected, seen = pool.map(Store.observe, (minio, larder))
-        self.assertEqual({case: {"MinIO": expected[case], "larder": seen[case]}
-                          for case in expected if expected[case] != seen[case]}, {})
-        # These samples show that the stores do not just fail alike. 426 refuses version 4 of the API. A
-        # user's four statuses are those of a GET, a PUT, a listing and a DELETE.
-        self.assertEqual(seen["other releases"], [200, 200, 200, 426])
-        self.assertEqual(seen["second", "app", "/uploads/kept/k"], [200, 200, 200, 403])
-        self.assertEqual(seen["second", "thumbs", "/uploads/k"], [200, 403, 403, 403])
-        self.assertEqual([seen[step, "idle", "/reports/k"][0] for step in ("second", "changes")], [200, 403])
+        return Store(self, machine.settings["s3"])
 
-        refused = larder.run_line("mc admin group add store 'two words' reader", exit_status=1)
-        self.assertIn("without spaces", refused.stderr)
+    def test_the_scripts_have_the_same_results_as_on_minio(self):
+        minio = Store(self, Minio(self).url)
+        larder = self.start_larder()
+
+        with ThreadPoolExecutor(2) as pool:
+            on_minio, on_larder = pool.map(Store.observe, (minio, larder))
+
+        differences = {case: {"MinIO": on_minio[case], "larder": on_larder[case]}
+                       for case in on_minio if on_minio[case] != on_larder[case]}
+        self.assertEqual(differences, {})
+
+        # These samples show that the stores do not just fail alike.
+        self.assertEqual(on_larder["other releases"],
+                         {"add idle": 200, "add writer": 200, "policy set": 200, "version 4": 426})
+        self.assertEqual(on_larder["second init", "app", "/uploads/kept/k"],
+                         {"get": 200, "put": 200, "list": 200, "delete": 403})
+        self.assertEqual(on_larder["second init", "thumbs", "/uploads/k"],
+                         {"get": 200, "put": 403, "list": 403, "delete": 403})
+        # idle has its permissions from the group staff, which CHANGES disables.
+        self.assertEqual(on_larder["second init", "idle", "/reports/k"]["get"], 200)
+        self.assertEqual(on_larder["changes", "idle", "/reports/k"]["get"], 403)
+
+    def test_larder_refuses_a_group_name_with_a_space(self):
+        larder = self.start_larder()
+        larder.run_line(f"mc admin user add store reader {SECRET}")
+
+        refusal = larder.run_line("mc admin group add store 'two words' reader", exit_status=1)
+
+        self.assertIn("without spaces", refusal.stderr)

@@ -25,6 +25,10 @@ def essentials(value):
     return list(map(essentials, value)) if isinstance(value, list) else value
 
 
+def parse(report):
+    return essentials(json.loads(report))
+
+
 class AdminClients(ServerTest):
     maxDiff = None
 
@@ -32,9 +36,16 @@ class AdminClients(ServerTest):
         with tempfile.TemporaryDirectory() as home:
             return run_command("mc", "admin", *line.split(), env=mc_environment(self, home, url), **options)
 
-    def observe(self, url):
-        """Creates users, groups and policies in one store. Returns its admin client, and what it reports."""
-        admin = MinioAdmin(endpoint=url.partition("://")[2], secure=False,
+    def start_larder(self):
+        """Returns the URL of its S3 endpoint, which serves plain HTTP, as MinIO does by default."""
+        machine = self.local_machine(tls=False)
+        machine.start("--no-tls", "data",
+                      env=["MINIO_ROOT_USER=" + ROOT_USER, "MINIO_ROOT_PASSWORD=" + ROOT_PASSWORD])
+        return machine.settings["s3"]
+
+    def create_accounts(self, url):
+        """Creates users, service accounts, groups and a policy in a store, and returns its admin client."""
+        admin = MinioAdmin(endpoint=url.removeprefix("http://"), secure=False,
                            credentials=StaticProvider(ROOT_USER, ROOT_PASSWORD))
         admin.user_add("app", SECRET)
         admin.user_add("idle", SECRET)
@@ -52,36 +63,61 @@ class AdminClients(ServerTest):
         admin.group_remove("staff", ["app"])
         admin.group_add("empty", [])
         admin.group_disable("empty")
+        return admin
 
-        seen = [admin.user_list(), admin.get_policy_entities(["app"], ["empty"], ["read"]),
-                admin.group_info("staff"), admin.group_info("empty"), admin.user_info("idle")]
-        admin.group_remove("empty")
-        seen.append(admin.group_list())
-        for line in LISTINGS:
-            seen += sorted(self.mc_admin(url, line + " --json").stdout.splitlines())
-        seen = [essentials(json.loads(text)) for text in seen]
+    def create_accounts_and_observe(self, url):
+        """Returns what the store reports to both clients, by the name of the report."""
+        admin = self.create_accounts(url)
+        seen = {
+            "users": parse(admin.user_list()),
+            "entities": parse(admin.get_policy_entities(["app"], ["empty"], ["read"])),
+            "group staff": parse(admin.group_info("staff")),
+            "group empty": parse(admin.group_info("empty")),
+            "user idle": parse(admin.user_info("idle")),
+        }
         # The order of a user's policies does not matter.
-        seen[0]["app"]["policyName"] = sorted(seen[0]["app"]["policyName"].split(","))
+        app = seen["users"]["app"]
+        app["policyName"] = sorted(app["policyName"].split(","))
+
+        admin.group_remove("empty")
+        seen["groups after a removal"] = parse(admin.group_list())
+
+        for command in LISTINGS:
+            lines = self.mc_admin(url, command + " --json").stdout.splitlines()
+            seen[command] = [parse(line) for line in sorted(lines)]
+
         self.assertEqual(json.loads(admin.info())["mode"], "online")
         self.assertIn("Uptime", self.mc_admin(url, "info store").stdout)
 
         # Terraform's provider recognizes a missing service account by this whole message.
         with self.assertRaises(MinioAdminException) as missing:
             admin.get_service_account("missing")
-        seen.append(re.search(r'Message(?:":"|>)([^"<]+)', str(missing.exception))[1])
-        return admin, seen
+        seen["missing service account"] = re.search(r'Message(?:":"|>)([^"<]+)', str(missing.exception))[1]
+        return seen
 
-    def test_same_results_as_on_minio(self):
-        # Both stores serve plain HTTP, as MinIO does by default.
-        minio, machine = Minio(self), self.local_machine(tls=False)
-        machine.start("--no-tls", "data",
-                      env=["MINIO_ROOT_USER=" + ROOT_USER, "MINIO_ROOT_PASSWORD=" + ROOT_PASSWORD])
-        url = machine.settings["s3"]
-        admin, seen = self.observe(url)
-        self.assertEqual(seen, self.observe(minio.url)[1])
+    def test_both_clients_get_the_same_reports_as_from_minio(self):
+        on_minio = self.create_accounts_and_observe(Minio(self).url)
+        on_larder = self.create_accounts_and_observe(self.start_larder())
 
-        # This MinIO is too old for `accesskey info`, and allows no bucket named minio.
-        self.assertEqual(self.mc_admin(url, "accesskey info store thumbs --json").json()["parentUser"], "app")
-        self.assertEqual(Endpoint(url, (ROOT_USER, ROOT_PASSWORD)).put("/minio").status, 200)
+        self.assertEqual(on_larder, on_minio)
+
+    def test_accesskey_info_names_the_parent_user(self):
+        """This MinIO is too old for the command, so there is nothing to compare."""
+        url = self.start_larder()
+        self.create_accounts(url)
+
+        info = self.mc_admin(url, "accesskey info store thumbs --json").json()
+
+        self.assertEqual(info["parentUser"], "app")
+
+    def test_a_bucket_named_minio_does_not_hide_the_admin_api(self):
+        """The paths of the admin API begin with /minio/. MinIO itself allows no such bucket."""
+        url = self.start_larder()
+        admin = self.create_accounts(url)
+        root = Endpoint(url, (ROOT_USER, ROOT_PASSWORD))
+        self.expect(root.put("/minio"), 200)
+
         admin.user_remove("idle")
-        self.assertEqual(list(json.loads(admin.user_list())), ["app"])
+
+        users = json.loads(admin.user_list())
+        self.assertEqual(list(users), ["app"])

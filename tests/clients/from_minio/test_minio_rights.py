@@ -16,6 +16,7 @@ import json
 import random
 import re
 import zipfile
+from typing import NamedTuple
 
 import imported_users
 from access import file_with
@@ -77,30 +78,47 @@ BY_TAG = [
     for key, value in (("s3:ExistingObjectTag/k", "1"), ("s3:RequestObjectTag/a", "b"))
 ]
 
-# larder may refuse a request that MinIO allows only if the import has named it. Each row has a
-# pattern for the sender and the request, the import's words, and the reason for the difference.
+
+class Difference(NamedTuple):
+    requests: str  # a pattern for the beginning of "SENDER: REQUEST"
+    words: str  # what the import prints about it
+    reason: str
+
+
+# larder may refuse a request that MinIO allows only if the import has named it.
 INTENDED = [
-    (".* (ACL|logging)", "requests for ACLs", "MinIO checks the actions for the policy instead."),
-    ("anonymous: upload with tags", "uploads with tags", "As on AWS, the tags need s3:PutObjectTagging."),
-    ("anonymous: copy tagged", "copies of tagged objects", "As on AWS, a copy reads and sets the tags."),
-    ("anonymous: detect a missing", "missing objects", "As on AWS, only a listing reveals what is missing."),
-    (".* (legal hold|retention)", "that set a lock", "Nobody may be able to undo a lock."),
-    (".* version", "requests for versions", "MinIO ignores most of the actions for versions."),
-    ("anonymous: (put tags|get attributes|copy)", "condition on tags", "The stores see different tags."),
-    ("user", "condition on tags", "The policy must allow a request with MinIO's and with AWS's meaning."),
-    ("user: (?!get with referer)", "lack a value", "The condition must hold on MinIO and on AWS."),
-    ("anonymous", "cannot evaluate", "The import leaves out such an Allow, and widens such a Deny."),
+    Difference(requests=".* (ACL|logging)", words="requests for ACLs",
+               reason="MinIO checks the actions for the policy instead."),
+    Difference(requests="anonymous: upload with tags", words="uploads with tags",
+               reason="As on AWS, the tags need s3:PutObjectTagging."),
+    Difference(requests="anonymous: copy tagged", words="copies of tagged objects",
+               reason="As on AWS, a copy reads and sets the tags."),
+    Difference(requests="anonymous: detect a missing", words="missing objects",
+               reason="As on AWS, only a listing reveals what is missing."),
+    Difference(requests=".* (legal hold|retention)", words="that set a lock",
+               reason="Nobody may be able to undo a lock."),
+    Difference(requests=".* version", words="requests for versions",
+               reason="MinIO ignores most of the actions for versions."),
+    Difference(requests="anonymous: (put tags|get attributes|copy)", words="condition on tags",
+               reason="The stores see different tags."),
+    Difference(requests="user", words="condition on tags",
+               reason="The policy must allow a request with MinIO's and with AWS's meaning."),
+    Difference(requests="user: (?!get with referer)", words="lack a value",
+               reason="The condition must hold on MinIO and on AWS."),
+    Difference(requests="anonymous", words="cannot evaluate",
+               reason="The import leaves out such an Allow, and widens such a Deny."),
 ]
 
 
 def draw_statement(rng, bucket, effect, has_principal):
     arn = "arn:aws:s3:::" + bucket
     resources = [arn + rng.choice(OBJECTS) for _ in range(rng.choice((1, 1, 2)))]
-    statement = {
-        "Effect": effect,
-        "Action": ["s3:" + action for action in rng.sample(ACTIONS, rng.choice((1, 1, 2, 4)))],
-        "NotResource" if rng.random() < 0.05 else "Resource": resources + [arn] * (rng.random() < 0.7),
-    }
+    actions = ["s3:" + action for action in rng.sample(ACTIONS, rng.choice((1, 1, 2, 4)))]
+    resource_element = "NotResource" if rng.random() < 0.05 else "Resource"
+    if rng.random() < 0.7:
+        resources.append(arn)
+    statement = {"Effect": effect, "Action": actions, resource_element: resources}
+
     if rng.random() < 0.1:  # MinIO cannot store a statement that has only NotAction.
         statement.update(Action=["s3:*"], NotAction=statement["Action"])
     if has_principal:
@@ -120,9 +138,13 @@ def draw_policy(rng, bucket, has_principal):
     return json.dumps({"Version": "2012-10-17", "Statement": statements})
 
 
-def delete_one(s3, bucket, name, more=""):
-    body = f"<Delete><Object><Key>{name}</Key>{more}</Object></Delete>".encode()
-    return s3.post(bucket, body, {"content-md5": b64(bytes.fromhex(md5(body)))}, delete="")
+def content_md5(body):
+    return {"content-md5": b64(bytes.fromhex(md5(body)))}
+
+
+def bulk_delete(s3, bucket, name, version_element=""):
+    body = f"<Delete><Object><Key>{name}</Key>{version_element}</Object></Delete>".encode()
+    return s3.post(bucket, body, content_md5(body), delete="")
 
 
 def is_locked(bucket):
@@ -132,9 +154,11 @@ def is_locked(bucket):
 
 def send_requests(s3, bucket, versions):
     """Yields names and responses. Only the last two requests can change a later verdict."""
-    attributes, public = {"x-amz-object-attributes": "ETag"}, {"x-amz-acl": "public-read"}
+    attributes = {"x-amz-object-attributes": "ETag"}
+    public = {"x-amz-acl": "public-read"}
     for folder in "open", "private":
-        key, new = f"{bucket}/{folder}/a", f"{bucket}/{folder}/new"
+        key = f"{bucket}/{folder}/a"
+        new = f"{bucket}/{folder}/new"
         for kind, query in ("", {}), (" version", {"versionId": versions[key]}):
             yield f"get{kind} in {folder}", s3.get(key, **query)
             yield f"get attributes{kind} in {folder}", s3.get(key, attributes, attributes="", **query)
@@ -143,7 +167,9 @@ def send_requests(s3, bucket, versions):
         yield f"upload in {folder}", s3.put(new, b"")
         yield f"delete version in {folder}", s3.delete(new, versionId="null")
         yield f"delete in {folder}", s3.delete(new)
-    key, new = bucket + "/private/a", bucket + "/open/new"
+
+    key = bucket + "/private/a"
+    new = bucket + "/open/new"
     yield "get presigned", s3.get(key, expires=60)
     # A client can learn that an object is missing from a 404, or from either listing.
     missing = s3.get(bucket + "/open/missing")
@@ -156,14 +182,15 @@ def send_requests(s3, bucket, versions):
     yield "copy", s3.copy(key, new)
     yield "copy tagged", s3.copy(bucket + "/open/a", new)
     if is_locked(bucket):
-        checksum, until = {"content-md5": b64(bytes.fromhex(md5(b"")))}, "2099-01-01T00:00:00Z"
+        checksum = content_md5(b"")
+        until = "2099-01-01T00:00:00Z"
         hold = {"x-amz-object-lock-legal-hold": "ON"}
         retention = {"x-amz-object-lock-mode": "GOVERNANCE", "x-amz-object-lock-retain-until-date": until}
         yield "upload with legal hold", s3.put(bucket + "/open/held", b"", checksum | hold)
         yield "upload with retention", s3.put(bucket + "/open/held", b"", checksum | retention)
     yield "delete tags", s3.delete(bucket + "/open/b", tagging="")
-    yield "bulk delete", delete_one(s3, bucket, "private/new")
-    yield "delete version of a list", delete_one(s3, bucket, "private/new", "<VersionId>null</VersionId>")
+    yield "bulk delete", bulk_delete(s3, bucket, "private/new")
+    yield "delete version of a list", bulk_delete(s3, bucket, "private/new", "<VersionId>null</VersionId>")
     yield "list", s3.get(bucket)
     yield "list a folder", s3.get(bucket, prefix="open/", max_keys=5)
     for setting in "versions", "uploads":
@@ -185,22 +212,27 @@ def send_without_sharing(*args):
 
 
 def policy_by_tag(effect, comparison, key):
-    """Returns a function that works like draw_policy()."""
-    def draw(_, bucket, has_principal):
-        everything = {"Effect": "Allow", "Action": "s3:*", "Resource": f"arn:aws:s3:::{bucket}/*"}
-        everything |= {"Principal": "*"} if has_principal else {}
-        by_tag = everything | {"Effect": effect, "Condition": {comparison: {f"s3:{key}ObjectTag/k": "1"}}}
-        copies = everything | {"Resource": f"arn:aws:s3:::{bucket}/copy"}
-        by_tag["Resource"] = f"arn:aws:s3:::{bucket}/tagged"
-        statements = [by_tag, everything if effect == "Deny" else copies]
-        return json.dumps({"Version": "2012-10-17", "Statement": statements})
+    """Returns a function that works like draw_policy(). Its policy allows or denies the object `tagged`,
+    depending on the condition key, and always allows the object `copy`."""
+    def draw(_rng, bucket, has_principal):
+        def statement(effect, name):
+            result = {"Effect": effect, "Action": "s3:*", "Resource": f"arn:aws:s3:::{bucket}/{name}"}
+            if has_principal:
+                result["Principal"] = "*"
+            return result
+
+        by_tag = statement(effect, "tagged") | {"Condition": {comparison: {key: "1"}}}
+        # A Deny has an effect only on requests that another statement allows.
+        unconditional = statement("Allow", "*" if effect == "Deny" else "copy")
+        return json.dumps({"Version": "2012-10-17", "Statement": [by_tag, unconditional]})
     return draw
 
 
 def send_tag_requests(root):
     """Returns a function that works like send_requests(). `root` restores the tags for each request."""
     def send(s3, bucket, _):
-        key, replace = bucket + "/tagged", {"x-amz-tagging-directive": "REPLACE"}
+        key = bucket + "/tagged"
+        replace = {"x-amz-tagging-directive": "REPLACE"}
 
         def copy(headers):
             return s3.put(bucket + "/copy", None, {"x-amz-copy-source": key} | headers)
@@ -208,7 +240,7 @@ def send_tag_requests(root):
         requests = {"get": lambda: s3.get(key), "get tags": lambda: s3.get(key, tagging=""),
                     "delete tags": lambda: s3.delete(key, tagging=""), "delete": lambda: s3.delete(key),
                     "upload": lambda: s3.put(key, b""), "copy": lambda: copy({})}
-        for value in "12":
+        for value in "1", "2":
             tags = {"x-amz-tagging": "k=" + value}
             body = f"<Tagging><TagSet><Tag><Key>k</Key><Value>{value}</Value></Tag></TagSet></Tagging>"
             requests |= {
@@ -218,20 +250,25 @@ def send_tag_requests(root):
                 "begin upload " + value: lambda tags=tags: s3.post(key, b"", tags, uploads=""),
                 "put tags " + value: lambda body=body: s3.put(key, body.encode(), tagging=""),
             }
-        for stored in "12":
+        for stored in "1", "2":
             for name, request in requests.items():
-                assert root.put(key, b"", {"x-amz-tagging": "k=" + stored}).status == 200
+                restored = root.put(key, b"", {"x-amz-tagging": "k=" + stored})
+                assert restored.status == 200
                 yield f"{name} on {stored}", request()
     return send
 
 
-def differences(output):
+def named_differences(output):
     """Returns the subject and the requests of each line that names refused requests."""
     return re.findall(r"^  (.*?): (.*?(?:anonymous|requests|uploads) .*?): ", output, re.MULTILINE)
 
 
 class Rights(ImportsUsers, ClusterTest):
-    def put_accepted(self, draw, path, **query):
+    """`self.source` is MinIO's root user, and `self.larder` is larder's."""
+
+    maxDiff = None
+
+    def put_first_accepted_policy(self, draw, path, **query):
         """Draws policies until MinIO accepts one, and returns it."""
         for _ in range(200):
             policy = draw()
@@ -241,7 +278,8 @@ class Rights(ImportsUsers, ClusterTest):
 
     def create_bucket_and_policies(self, seed, draw=draw_policy, has_versions=True):
         """Makes a bucket and a user's policy on MinIO, and returns the policies by sender."""
-        rng, name = random.Random(seed), f"seed{seed}"
+        rng = random.Random(seed)
+        name = f"seed{seed}"
         versioning = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
         self.expect(self.source.put("/" + name, b"", WITH_LOCK if is_locked(name) else {}), 200)
         if has_versions:
@@ -250,15 +288,16 @@ class Rights(ImportsUsers, ClusterTest):
         for key in "open/b", "private/a":
             self.expect(self.source.put(f"/{name}/{key}", b"a"), 200)
         return {
-            "anonymous": self.put_accepted(lambda: draw(rng, name, True), "/" + name, policy=""),
-            "user": self.put_accepted(
-                lambda: draw(rng, name, False), ADMIN + "add-canned-policy", name="of-" + name
-            ),
+            "anonymous": self.put_first_accepted_policy(
+                lambda: draw(rng, name, has_principal=True), "/" + name, policy=""),
+            "user": self.put_first_accepted_policy(
+                lambda: draw(rng, name, has_principal=False), ADMIN + "add-canned-policy", name="of-" + name),
             "root": "",
         }
 
     def add_users(self, buckets, policies=()):
-        """Gives each bucket a user, and returns the path of MinIO's export."""
+        """Gives each bucket a user, and returns the path of MinIO's export. The user has the policy
+        of-BUCKET, unless `policies` names others for that bucket."""
         attached = {name: "of-" + name for name in buckets} | dict(policies)
         parts = {
             "users": {"user-" + name: {"secretKey": SECRET, "status": "enabled"} for name in buckets},
@@ -273,7 +312,11 @@ class Rights(ImportsUsers, ClusterTest):
             for name, part in parts.items():
                 archive.writestr(f"iam-assets/{name}.json", json.dumps(part))
         self.expect(self.source.put(ADMIN + "import-iam", content.getvalue()), 200)
-        return file_with(self.expect(self.source.get(ADMIN + "export-iam"), 200).body)
+        return self.export_from_minio()
+
+    def export_from_minio(self):
+        export = self.expect(self.source.get(ADMIN + "export-iam"), 200)
+        return file_with(export.body)
 
     def verdicts(self, root, bucket, send=send_requests, clients=None):
         """Returns whether each "SENDER: REQUEST" is allowed by the store of which `root` is a client."""
@@ -293,73 +336,99 @@ class Rights(ImportsUsers, ClusterTest):
         """Returns whether the import's output announces that larder refuses this request."""
         if request.startswith("user") and re.search(f"'user-{bucket}'.* was not imported", output):
             return True
-        subject = {"anonymous": bucket, "user": f"the policy '{policy or 'of-' + bucket}'"}
-        subject = subject.get(request.split(":")[0])
-        return subject and any(re.match(which, request) and re.search(f"  {subject}: .*{words}", output)
-                               for which, words, _ in INTENDED)
 
-    def start(self):
+        sender, _, _ = request.partition(":")
+        if sender == "anonymous":
+            subject = bucket
+        elif sender == "user":
+            subject = f"the policy '{policy or 'of-' + bucket}'"
+        else:
+            return False  # Nothing excuses a refusal of root.
+        return any(re.match(row.requests, request) and re.search(f"  {subject}: .*{row.words}", output)
+                   for row in INTENDED)
+
+    def setUp(self):
+        super().setUp()
         self.minio = Minio(self)
         self.source = self.minio.s3
         self.master = self.new_cluster(**self.options("--s3", str(free_port()))).master
         self.larder = endpoint_of(self.master, account=ROOT)
 
     def test_random_policies(self):
-        self.start()
         setups = {f"seed{seed}": self.create_bucket_and_policies(seed) for seed in seeds("1-12,332,374,416")}
         export = self.add_users(setups)
 
-        # A dry run names the same differences as the import, and the import can be repeated.
         # The import exits with 1 if a user's policy tests aws:groups, a key that larder lacks.
-        status = int(any("aws:groups" in policies["user"] for policies in setups.values()))
+        tests_groups = any("aws:groups" in policies["user"] for policies in setups.values())
+        status = 1 if tests_groups else 0
+
+        # A dry run names the same differences as the import, and the import can be repeated.
         planned = self.run_import(export, "--trust-source-ip", "--dry-run", status=status)
         output = self.run_import(export, "--trust-source-ip", status=status)
-        self.assertEqual(differences(planned), differences(output))
+        self.assertEqual(named_differences(planned), named_differences(output))
+        repeated = self.run_import(export, "--trust-source-ip", status=status)
+        # These words would report a bucket policy that was not imported.
         self.assertNotIn(": the policy:", output)
-        self.assertNotIn(": the policy:", self.run_import(export, "--trust-source-ip", status=status))
+        self.assertNotIn(": the policy:", repeated)
 
         # larder never grants more than MinIO, and refuses more only where the import has said so.
-        faults, agreed = [], set()
+        faults = []
+        agreed = set()
         for bucket, policies in setups.items():
-            on_minio, on_larder = self.verdicts(self.source, bucket), self.verdicts(self.larder, bucket)
+            on_minio = self.verdicts(self.source, bucket)
+            on_larder = self.verdicts(self.larder, bucket)
             for sender, policy in policies.items():
                 wrong = []
                 for request in (name for name in on_minio if name.startswith(sender)):
                     if on_larder[request] == on_minio[request]:
                         agreed.add((sender, on_larder[request]))
-                    elif on_larder[request] or not self.is_named(request, bucket, output):
-                        wrong.append(("GRANTS " if on_larder[request] else "refuses ") + request)
+                    elif on_larder[request]:
+                        wrong.append("GRANTS " + request)
+                    elif not self.is_named(request, bucket, output):
+                        wrong.append("refuses " + request)
                 if wrong:
                     faults.append(f"{bucket}: {wrong}\n{policy}")
 
         self.assertEqual(len(faults), 0, "\n" + "\n".join(faults))
-        # There are three senders and two verdicts, but root is never refused.
-        self.assertEqual(len(agreed), 5, "everyone but the root key must be both allowed and refused")
+        # The policies both allow and refuse requests of every sender except root.
+        self.assertEqual(agreed, {("anonymous", True), ("anonymous", False), ("user", True), ("user", False),
+                                  ("root", True)})
 
     def draw_groups(self, seed, parts):
-        """Adds three groups, a user and two service accounts to `parts`. Returns all the user's policies."""
-        rng, bucket = random.Random(f"groups {seed}"), f"seed{seed}"
-        user, inline = "user-" + bucket, json.loads(self.create_bucket_and_policies(seed)["user"])
+        """Adds three groups, a user and two service accounts to `parts`, the files of an export of MinIO.
+        Returns all the user's policies."""
+        rng = random.Random(f"groups {seed}")
+        bucket = f"seed{seed}"
+        user = "user-" + bucket
+        inline_policy = json.loads(self.create_bucket_and_policies(seed)["user"])
         names = [f"{bucket}-{number}" for number in range(4)]
         for name in names:
-            self.put_accepted(lambda: draw_policy(rng, bucket, False), ADMIN + "add-canned-policy", name=name)
+            self.put_first_accepted_policy(lambda: draw_policy(rng, bucket, has_principal=False),
+                                           ADMIN + "add-canned-policy", name=name)
 
-        def attach(part, holder, most):
-            policies = rng.sample([*names, "readwrite"], rng.randint(0, most))
+        def attach_random_policies(part, holder, at_most):
+            policies = rng.sample([*names, "readwrite"], rng.randint(0, at_most))
             if policies:
                 parts[part][holder] = {"version": 1, "policy": ",".join(policies)}
             return policies
 
-        policies = attach("user_mappings", user, 1)
+        parts["users"][user] = USER
+        policies = attach_random_policies("user_mappings", user, at_most=1)
+
+        # The groups have the same names as the first three policies. Every third seed disables one group,
+        # and every sixth seed puts the user into all groups.
         for name in names[:3]:
             is_disabled = name == names[1] and seed % 3 == 0
-            members = [user] * (seed % 6 == 0 or rng.random() < 0.7)
+            is_member = seed % 6 == 0 or rng.random() < 0.7
+            members = [user] if is_member else []
             parts["groups"][name] = group(*members, status="disabled" if is_disabled else "enabled")
-            policies += attach("group_mappings", name, 2) * len(members)
-        parts["users"][user] = USER
-        for name, document in ("job-" + bucket, None), ("narrow-" + bucket, inline):
+            group_policies = attach_random_policies("group_mappings", name, at_most=2)
+            if is_member:
+                policies += group_policies
+
+        for name in "job-" + bucket, "narrow-" + bucket:
             parts["svcaccts"][name] = {"parent": user, "accessKey": name, "secretKey": SECRET, "status": "on"}
-            parts["svcaccts"][name] |= {"sessionPolicy": document} if document else {}
+        parts["svcaccts"]["narrow-" + bucket]["sessionPolicy"] = inline_policy
         return policies
 
     def verdicts_of_member(self, root, bucket):
@@ -381,7 +450,6 @@ class Rights(ImportsUsers, ClusterTest):
                 or self.is_named("user:" + name, bucket, output, policies))
 
     def test_random_groups(self):
-        self.start()
         parts = collections.defaultdict(dict)
         setups = {f"seed{seed}": self.draw_groups(seed, parts) for seed in seeds("1-12")}
         self.import_on_minio(parts)
@@ -389,102 +457,120 @@ class Rights(ImportsUsers, ClusterTest):
         for name in disabled:
             self.expect(self.source.put(ADMIN + "set-group-status", b"", group=name, status="disabled"), 200)
 
-        output = self.run_import(self.import_on_minio({}), "--trust-source-ip", status=None)
+        # Whether the import succeeds depends on the random policies, so None accepts both 0 and 1.
+        output = self.run_import(self.export_from_minio(), "--trust-source-ip", status=None)
         self.assertRegex(output, "Groups: [1-9]")
         self.assertNotIn("gets its policies instead", output)
 
         # larder never grants a member more than MinIO, and refuses more only where the import has said so.
-        counts, faults = collections.Counter(), []
+        counts = collections.Counter()
+        faults = []
         for bucket, policies in setups.items():
-            on_minio, on_larder = (self.verdicts_of_member(root, bucket)
-                                   for root in (self.source, self.larder))
+            on_minio = self.verdicts_of_member(self.source, bucket)
+            on_larder = self.verdicts_of_member(self.larder, bucket)
+            policy_names = "' with '".join(policies)  # This is how the import lists them.
             for request in sorted({*on_minio, *on_larder}):
                 counts[on_minio[request], on_larder[request]] += 1
-                if on_larder[request] > on_minio[request]:
+                if on_larder[request] and not on_minio[request]:
                     faults.append(f"{bucket}: GRANTS {request}")
-                elif on_larder[request] < on_minio[request] and not self.is_named_for_member(
-                        request, bucket, output, "' with '".join(policies)):
-                    faults.append(f"{bucket}: refuses {request}")
+                elif on_minio[request] and not on_larder[request]:
+                    if not self.is_named_for_member(request, bucket, output, policy_names):
+                        faults.append(f"{bucket}: refuses {request}")
 
         print("Requests by whether MinIO and larder allow them:", dict(counts))
         self.assertEqual(len(faults), 0, "\n" + "\n".join(faults))
-        self.assertTrue(counts[True, True] and counts[False, False], counts)
+        self.assertGreater(counts[True, True], 0, "no request is allowed by both stores")
+        self.assertGreater(counts[False, False], 0, "no request is refused by both stores")
 
-    def test_conditions_on_tags(self):
-        self.maxDiff = None
-        self.start()
+    def test_conditions_on_tags_grant_no_more_than_on_minio(self):
         cases = list(itertools.product(("Allow", "Deny"), ("StringEquals", "StringNotEquals"),
-                                       ("Existing", "Request")))
+                                       ("s3:ExistingObjectTag/k", "s3:RequestObjectTag/k")))
+        # Nothing is random here. The seed only gives each case its own bucket.
+        buckets = {}
         for seed, case in enumerate(cases):
-            self.create_bucket_and_policies(seed, policy_by_tag(*case))
-        output = self.run_import(self.add_users([f"seed{seed}" for seed in range(len(cases))]))
+            self.create_bucket_and_policies(seed, draw=policy_by_tag(*case))
+            buckets[f"seed{seed}"] = case
 
-        # larder grants no more than MinIO, and names what it refuses. Each policy both allows and denies on
-        # MinIO.
-        for seed, case in enumerate(cases):
-            on_minio, on_larder = (self.verdicts(root, f"seed{seed}", send_tag_requests(root))
-                                   for root in (self.source, self.larder))
+        output = self.run_import(self.add_users(buckets))
+
+        for bucket, case in buckets.items():
+            on_minio = self.verdicts(self.source, bucket, send=send_tag_requests(self.source))
+            on_larder = self.verdicts(self.larder, bucket, send=send_tag_requests(self.larder))
+            only_larder_allows = [name for name in on_minio if on_larder[name] and not on_minio[name]]
+            only_minio_allows = [name for name in on_minio if on_minio[name] and not on_larder[name]]
+            unannounced = [name for name in only_minio_allows if not self.is_named(name, bucket, output)]
+
             with self.subTest(case):
-                self.assertEqual([name for name in on_minio if on_larder[name] > on_minio[name]], [])
-                self.assertEqual([name for name in on_minio if on_larder[name] < on_minio[name]
-                                  and not self.is_named(name, f"seed{seed}", output)], [])
-                self.assertEqual({on_minio[name] for name in on_minio if name.startswith("user")},
-                                 {False, True})
+                self.assertEqual(only_larder_allows, [])
+                self.assertEqual(unannounced, [])
+                # The user's policy both allows and denies requests on MinIO.
+                verdicts_of_user = {on_minio[name] for name in on_minio if name.startswith("user")}
+                self.assertEqual(verdicts_of_user, {False, True})
 
     def test_everyday_setups_name_only_what_differs(self):
-        self.maxDiff = None
-        self.start()
-        setups = {"seed0": ("download", "readonly"), "seed1": ("none", "readwrite"),
-                  "seed2": ("public", "readwrite"), "seed3": ("upload", "writeonly")}
-        for seed, (bucket, (access, _)) in enumerate(setups.items()):
+        anonymous_access = {"seed0": "download", "seed1": "none", "seed2": "public", "seed3": "upload"}
+        user_policies = {"seed0": "readonly", "seed1": "readwrite", "seed2": "readwrite",
+                         "seed3": "writeonly"}
+        for seed, (bucket, access) in enumerate(anonymous_access.items()):
             self.create_bucket_and_policies(seed, has_versions=False)
+            # mc's policy takes the place of the random one.
             self.expect(self.source.delete("/" + bucket, policy=""), 204)
             self.minio.mc("anonymous", "set", access, "store/" + bucket)
-        output = self.run_import(self.add_users(setups, {name: setups[name][1] for name in setups}))
+
+        output = self.run_import(self.add_users(user_policies.keys(), policies=user_policies))
 
         # Every difference in the verdicts is a refusal that the import has named.
         refused = set()
-        for bucket, (_, policy) in setups.items():
-            on_minio, on_larder = self.verdicts(self.source, bucket), self.verdicts(self.larder, bucket)
+        for bucket, policy in user_policies.items():
+            on_minio = self.verdicts(self.source, bucket)
+            on_larder = self.verdicts(self.larder, bucket)
             for request in (name for name in on_minio if on_larder[name] != on_minio[name]):
-                self.assertTrue(on_minio[request] and self.is_named(request, bucket, output, policy),
-                                (bucket, request, output))
+                self.assertTrue(on_minio[request], f"{bucket}: GRANTS {request}")
+                self.assertTrue(self.is_named(request, bucket, output, policy), (bucket, request, output))
                 subject = bucket if request.startswith("anonymous") else f"the policy '{policy}'"
-                refused |= {(subject, words) for which, words, _ in INTENDED if re.match(which, request)}
+                refused |= {(subject, row.words) for row in INTENDED if re.match(row.requests, request)}
 
         # An anonymous client cannot read seed3, so the test has no copy that could differ there.
         refused.add(("seed3", "copies of tagged objects"))
 
-        # The import names nothing else, and only one difference for the most common setups.
-        for line in differences(output):
-            self.assertTrue(any(line[0] == subject and words in line[1] for subject, words in refused), line)
-        self.assertEqual([line for line in differences(output) if re.search("seed[01]|'read", line[0])],
-                         [("seed0", "anonymous requests for versions")])
+        # The import names nothing else.
+        for named_subject, named_requests in named_differences(output):
+            was_seen = any(subject == named_subject and words in named_requests for subject, words in refused)
+            self.assertTrue(was_seen, f"{named_subject}: {named_requests}")
 
-    def test_several_policies_and_service_accounts(self):
-        self.start()
-        self.create_bucket_and_policies(1)
+        # It names only one difference for the most common setups: download, none, readonly and readwrite.
+        of_common_setups = [(subject, requests) for subject, requests in named_differences(output)
+                            if re.search("seed[01]|'read", subject)]
+        self.assertEqual(of_common_setups, [("seed0", "anonymous requests for versions")])
+
+    def test_a_lock_needs_permission_from_one_of_a_users_policies_and_from_a_service_accounts_own(self):
+        def file_that_allows(actions, resource):
+            document = imported_users.policy(imported_users.statement("Allow", actions, resource))
+            return file_with(json.dumps(document))
+
+        self.create_bucket_and_policies(seed=1)  # An odd seed gives the bucket object lock.
         self.expect(self.source.delete("/seed1", policy=""), 204)
-        documents = {"locks": ("PutObjectLegalHold PutObjectRetention", "*"),
-                     "other": ("PutObject", "other/*"), "job": ("PutObject", "seed1/*")}
-        paths = {name: file_with(json.dumps(imported_users.policy(imported_users.statement("Allow", *parts))))
-                 for name, parts in documents.items()}
+        paths = {
+            "locks": file_that_allows("PutObjectLegalHold PutObjectRetention", "*"),
+            "other": file_that_allows("PutObject", "other/*"),
+            "job": file_that_allows("PutObject", "seed1/*"),
+        }
         for name in "locks", "other":
             self.minio.mc("admin", "policy", "create", "store", name, paths[name])
         attached = {"a": "writeonly,locks", "b": "other", "c": "writeonly", "d": "writeonly"}
-        self.add_users(attached, attached)
+        self.add_users(attached.keys(), policies=attached)  # Their names are user-a to user-d.
         self.minio.mc("admin", "user", "svcacct", "add", "store", "user-a", "--access-key", "job",
                       "--secret-key", SECRET, "--policy", paths["job"])
 
         # The import names the two policies that lose the permission to set a lock.
-        output = self.run_import(file_with(self.expect(self.source.get(ADMIN + "export-iam"), 200).body))
-        self.assertEqual(differences(output), [
+        output = self.run_import(self.export_from_minio())
+        self.assertEqual(named_differences(output), [
             ("the policy 'writeonly'", "uploads that set a lock"),
             ("the policy of the service account 'job'", "uploads that set a lock"),
         ])
 
         # MinIO accepts all three uploads. larder accepts only the one whose policies allow the lock.
-        headers = {"content-md5": b64(bytes.fromhex(md5(b""))), "x-amz-object-lock-legal-hold": "ON"}
+        headers = content_md5(b"") | {"x-amz-object-lock-legal-hold": "ON"}
         for key, status in ("user-a", 200), ("user-c", 403), ("job", 403):
             self.expect(S3(self.source.port, (key, SECRET)).put("/seed1/held", b"", headers), 200)
             self.expect(S3(self.larder.port, (key, SECRET)).put("/seed1/held", b"", headers), status)

@@ -18,8 +18,11 @@ from sessions import Session, policy, statement
 from minio.credentials import ClientGrantsProvider, WebIdentityProvider  # `real_minio` puts it on the path.
 
 BUCKETS = "red", "green", "blue"  # A policy with the same name allows each bucket.
-USUAL = ["red", "green"]
-HOUR, DAY = 3600, 86400
+USUAL = ["red", "green"]  # This is the verdict for a valid token in an ordinary request.
+HOUR = 3600
+DAY = 86400
+# The test has its own network namespace, so larder can use its default S3 port.
+LARDER_PORT = 9000
 AWS_ROLE = "arn:aws:iam::000000000000:role/larder"
 # MinIO grants something in these cases, and larder grants nothing.
 ONLY_MINIO = {
@@ -42,13 +45,14 @@ IGNORED_ROLES = {"own role", "unknown role", "role of AWS",
                    for audience in ("people", "people tools") for role in ("people", "former"))}
 
 
-def only(bucket):
+def policy_for(bucket):
     return policy(statement("s3:*", f"arn:aws:s3:::{bucket}/*"))
 
 
 def token_forms(issuer):
     """Returns the cases that every kind of provider gets, as changes to a valid token."""
-    client, now = issuer.client_id, int(time.time())
+    client = issuer.client_id
+    now = int(time.time())
     audiences = {"client": client, "[client]": [client], "[other, client]": ["account", client],
                  "other": "account", "[]": [], "absent": None, "in capitals": client.upper(),
                  "with a comma": "account," + client, "a number": 7}
@@ -72,13 +76,14 @@ def token_forms(issuer):
 
 
 def request_forms(issuer):
+    """Returns the cases that every kind of provider gets, as changes to a valid request's parameters."""
     return {
         # The shortest valid duration is 900 seconds, and the longest is a year.
         **{f"duration {seconds!r}": {"DurationSeconds": seconds}
            for seconds in (-1, 0, 899, 900, 12 * HOUR, DAY, 7 * DAY, 365 * DAY, 365 * DAY + 1, "soon", "")},
         "own role": {"RoleArn": role_arn(issuer.client_id)}, "unknown role": {"RoleArn": role_arn("another")},
         "role of AWS": {"RoleArn": AWS_ROLE}, "no role": {"RoleArn": None}, "empty role": {"RoleArn": ""},
-        "narrower policy": {"Policy": only("red")}, "wider policy": {"Policy": only("*")},
+        "narrower policy": {"Policy": policy_for("red")}, "wider policy": {"Policy": policy_for("*")},
     }
 
 
@@ -87,59 +92,76 @@ class Comparison(NetworkTest):
 
     def setUp(self):
         super().setUp()
-        self.variables, self.differences = {}, {}
+        self.variables = {}
+        self.differences = {}
 
-    def provider(self, client, suffix="", issuer=None, **variables):
+    def add_provider(self, client, suffix="", issuer=None, **variables):
         """Adds a provider to the variables for start(), and returns its issuer, which is new by default."""
         if not issuer:
             issuer = Issuer(path="/realms/" + client, tls=False)
             self.addCleanup(issuer.close)
-            issuer.client_id, issuer.keys[0] = client, rsa_key(client)
+            issuer.client_id = client
+            issuer.keys[0] = rsa_key(client)
         variables.update(CONFIG_URL=issuer.url + DISCOVERY, CLIENT_ID=client)
         self.variables |= {f"MINIO_IDENTITY_OPENID_{name}{suffix}": variables[name] for name in variables}
         return issuer
 
     def start(self):
-        minio, store = Minio(self, **self.variables), self.machine()
+        """Starts both stores with the providers so far, and gives each the buckets and their policies."""
+        minio = Minio(self, **self.variables)
+        self.minio_port = minio.port
+        store = self.machine()
         variables = {"MINIO_ROOT_USER": ROOT_USER, "MINIO_ROOT_PASSWORD": ROOT_PASSWORD, **self.variables}
-        store.start("data", env=list(map("=".join, variables.items())))
-        # The test has its own network namespace, so larder can use its default S3 port.
-        self.ports = minio.port, 9000
+        store.start("data", env=[f"{name}={value}" for name, value in variables.items()])
+
         for bucket in BUCKETS:
-            pathlib.Path(minio.dir, "policy").write_text(only(bucket))
+            pathlib.Path(minio.dir, "policy").write_text(policy_for(bucket))
             minio.mc("admin", "policy", "create", "store", bucket, "policy")
-            store.run_larder("key", "policy", "set", bucket, "-", data=only(bucket).encode())
-            for root in (S3(port, (ROOT_USER, ROOT_PASSWORD)) for port in self.ports):
+            store.run_larder("key", "policy", "set", bucket, "-", data=policy_for(bucket).encode())
+            for port in self.minio_port, LARDER_PORT:
+                root = S3(port, (ROOT_USER, ROOT_PASSWORD))
                 self.expect(root.put("/" + bucket), 200)
                 self.expect(root.put(f"/{bucket}/a", b"value"), 200)
 
-    def readable(self, session):
-        return [name for name in BUCKETS if self.expect(session.get(f"/{name}/a"), 200, 403).status == 200]
+    def readable_buckets(self, session):
+        readable = []
+        for bucket in BUCKETS:
+            response = self.expect(session.get(f"/{bucket}/a"), 200, 403)
+            if response.status == 200:
+                readable.append(bucket)
+        return readable
 
     def verdict(self, port, token, parameters):
         response = exchange(port, token, **parameters)
         if response.status != 200:
             return []
-        return self.readable(Session(port, *(text(response, "*/Credentials/" + name)
-                                             for name in ("AccessKeyId", "SecretAccessKey", "SessionToken"))))
+        credentials = [text(response, "*/Credentials/" + name)
+                       for name in ("AccessKeyId", "SecretAccessKey", "SessionToken")]
+        return self.readable_buckets(Session(port, *credentials))
 
     def compare(self, case, token, **parameters):
-        """Notes an unexpected pair of verdicts, and returns the buckets that larder lets the token read."""
-        theirs, ours = (self.verdict(port, token, parameters) for port in self.ports)
-        if case in ONLY_MINIO:
-            is_intended = theirs and not ours
-        elif case in ONLY_LARDER:
-            is_intended = (theirs, ours) == ([], USUAL)
-        elif case in IGNORED_ROLES and not theirs:
-            is_intended = ours == self.verdict(self.ports[0], token, parameters | {"RoleArn": None})
-        else:
-            is_intended = ours == theirs
-        if not is_intended:
-            self.differences[case] = f"MinIO allows {theirs}, and larder {ours}"
-        return ours
+        """Notes an unexpected pair of verdicts in `self.differences`, and returns larder's verdict."""
+        on_minio = self.verdict(self.minio_port, token, parameters)
+        on_larder = self.verdict(LARDER_PORT, token, parameters)
 
-    def compare_forms(self, issuer, claims, **parameters):
-        self.assertEqual(self.compare("usual", issuer.token(**claims), **parameters), USUAL)
+        if case in ONLY_MINIO:
+            is_intended = on_minio and not on_larder
+        elif case in ONLY_LARDER:
+            is_intended = not on_minio and on_larder == USUAL
+        elif case in IGNORED_ROLES and not on_minio:
+            on_minio_without_role = self.verdict(self.minio_port, token, parameters | {"RoleArn": None})
+            is_intended = on_larder == on_minio_without_role
+        else:
+            is_intended = on_larder == on_minio
+
+        if not is_intended:
+            self.differences[case] = f"MinIO allows {on_minio}, and larder {on_larder}"
+        return on_larder
+
+    def compare_tokens_and_requests(self, issuer, claims, **parameters):
+        usual_verdict = self.compare("usual", issuer.token(**claims), **parameters)
+        self.assertEqual(usual_verdict, USUAL)
+
         for case, changes in token_forms(issuer).items():
             self.compare(case, issuer.token(**claims, **changes), **parameters)
         for case, changes in request_forms(issuer).items():
@@ -148,55 +170,64 @@ class Comparison(NetworkTest):
     def check_minio_py(self, kind, issuer, claims, **options):
         """minio-py asks for a session as long as the token's life of 24 hours. larder grants at most 12."""
         grant = {"access_token": issuer.token(**claims, exp=int(time.time()) + DAY), "expires_in": DAY}
-        for port, hours in zip(self.ports, (24, 12)):
+        for port, hours in (self.minio_port, 24), (LARDER_PORT, 12):
             key = kind(jwt_provider_func=lambda: grant, sts_endpoint=f"http://127.0.0.1:{port}",
                        **options).retrieve()
             session = Session(port, key.access_key, key.secret_key, key.session_token)
-            self.assertEqual(self.readable(session), USUAL)
+            self.assertEqual(self.readable_buckets(session), USUAL)
             expiry = key.expiration.replace(tzinfo=datetime.timezone.utc).timestamp()
             self.assertEqual(round((expiry - time.time()) / HOUR), hours)
 
-    def test_a_claim(self):
-        issuer, claims = self.provider("files"), {"policy": USUAL}
+    def test_a_provider_with_a_claim_grants_the_same(self):
+        issuer = self.add_provider("files")
+        claims = {"policy": USUAL}
         self.start()
-        self.compare_forms(issuer, claims)
+
+        self.compare_tokens_and_requests(issuer, claims)
+
+        # The claim has other separators, unknown names, paths, wrong types and MinIO's built-in policies.
         for value in ("red", "red,blue", " red , blue ", "red blue", "red,,", "unknown,red", "unknown", "RED",
                       "/red", ["/red", "/staff/blue"], "/red/blue", "/readonly", "/consoleAdmin",
                       "*", "", None, 7, True, [], ["red,blue"], [" red "], ["red", 7], [["red"]],
                       {"red": True}, '["red"]', "readonly", "writeonly", "consoleAdmin", "diagnostics"):
             self.compare(f"claim {value!r}", issuer.token(policy=value))
         self.compare("another claim", issuer.token(groups=["red"], Policy="red"))
+
         for kind in WebIdentityProvider, ClientGrantsProvider:
             self.check_minio_py(kind, issuer, claims)
         self.assertEqual(self.differences, {})
 
-    def test_a_role(self):
-        issuer, role = self.provider("files", ROLE_POLICY="red,green"), role_arn("files")
+    def test_a_provider_with_a_role_grants_the_same(self):
+        issuer = self.add_provider("files", ROLE_POLICY="red,green")
+        role = role_arn("files")
         self.start()
+
         # The role's policies count, and the claim does not.
-        self.compare_forms(issuer, {"policy": "blue"}, RoleArn=role)
+        self.compare_tokens_and_requests(issuer, {"policy": "blue"}, RoleArn=role)
         self.check_minio_py(WebIdentityProvider, issuer, {}, role_arn=role)
         for arn in role, None:
             self.compare(f"client grants as {arn}", None, Action="AssumeRoleWithClientGrants",
                          Token=issuer.token(), RoleArn=arn)
         self.assertEqual(self.differences, {})
 
-    def test_several_providers(self):
+    def test_several_providers_grant_the_same(self):
         """The clients `people` and `tools` share an issuer."""
-        home = self.provider("people", CLAIM_PREFIX="s3:", CLAIM_NAME="roles")
-        self.provider("tools", "_TOOLS", home, ROLE_POLICY="green")
-        ci = self.provider("jobs", "_CI", ROLE_POLICY="blue")
-        self.provider("former", "_OLD", ci, ROLE_POLICY="readwrite", ENABLE="off")
+        home = self.add_provider("people", CLAIM_PREFIX="s3:", CLAIM_NAME="roles")
+        self.add_provider("tools", suffix="_TOOLS", issuer=home, ROLE_POLICY="green")
+        ci = self.add_provider("jobs", suffix="_CI", ROLE_POLICY="blue")
+        self.add_provider("former", suffix="_OLD", issuer=ci, ROLE_POLICY="readwrite", ENABLE="off")
         self.start()
 
         # Every combination of issuer, audience and role is compared.
-        clients, granted = ("people", "tools", "jobs", "former"), set()
+        clients = "people", "tools", "jobs", "former"
+        granted = set()
         for name, issuer in ("home", home), ("ci", ci):
             for audience in *clients, "people tools":
                 token = issuer.token(aud=audience.split(), policy="readwrite", **{"s3:roles": "red"})
                 for role in None, *clients:
-                    granted.update(self.compare(f"from {name} for {audience} as {role}", token,
-                                                RoleArn=role and role_arn(role)))
+                    arn = role_arn(role) if role else None
+                    verdict = self.compare(f"from {name} for {audience} as {role}", token, RoleArn=arn)
+                    granted.update(verdict)
 
         # The stores never differ, and each bucket was granted at least once.
         self.assertEqual(self.differences, {})
