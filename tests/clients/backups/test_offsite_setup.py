@@ -216,7 +216,7 @@ class Setup(Site, ServerTest):
         self.assertNotIn("doesn't belong", setup.output)
 
         status = self.run_at_site("larder offsite status", exit_status=1)
-        self.assertRegex(status.stdout, "(?s)TARGET cannot hold.*copied: /photos/y")
+        self.assertRegex(status.stderr, "(?s)TARGET cannot hold.*copied: /photos/y")
 
     def test_no_client_can_plant_a_setuid_file(self):
         """rclone would apply the metadata `mode` to the file. In Go, 0o60000000 means setuid and setgid."""
