@@ -11,11 +11,14 @@ WELCOME = "200 <h1>Welcome</h1>"
 # and its name begins like that of www.
 FILL = """
 larder bucket www2 --create --public on
-for key in private/a www2/a; do echo secret | larder put $key; done
-for key in docs/index.html 'a b+é%41?#.txt'; do echo public | larder put --raw "www/$key"; done
+echo secret | larder put private/a
+echo secret | larder put www2/a
+echo public | larder put --raw www/docs/index.html
+echo public | larder put --raw 'www/a b+é%41?#.txt'
 """
-# Prints the status, and the body unless that is an error page of nginx.
-GET = """
+# `get PATH OPTION...` prints the status, and the body unless that is an error page of nginx.
+# $etag is the ETag of the welcome page.
+DEFINE_GET = """
 get() {
     : >body
     status=$(curl -s --path-as-is -o body -w '%{http_code}' -H 'Host: files.example' "http://store1$@")
@@ -33,6 +36,7 @@ CASES = {
     '/ -H "If-None-Match: $etag"': "304",
     "/missing": "404",
     "/missing/": "404",
+    # This case prints the content type instead of the status, and only the body's first byte.
     "/docs/ -w '%{content_type}' -r 0-0": "text/html p",
 
     # No request lists the bucket, or passes a query, credentials or a body to the store.
@@ -65,25 +69,36 @@ CASES = {
 
 
 class PublicFilesTest(SimulatedMachinesTest):
-    def assert_responses(self, setup, scheme):
-        """`setup` is a script that starts a store, and `scheme` says whether that store has TLS."""
-        text = section(PAGE, "Serve public files under a domain")
-        edit = f"sed -i s,https://127,{scheme}://127, /etc/nginx/conf.d/public-files.conf"
-        said = self.run_isolated(
-            setup,
-            self.blocks(text, ["store1"]),
-            on("store1", f"{edit}; systemctl restart nginx" + FILL),
-            "boot 5 client\n",
-            on("client", GET + "".join(f"get {case}\n" for case in CASES))).stdout
+    def assert_all_cases(self, *, start_store, store_scheme):
+        """`start_store` is a script that starts a store on store1."""
+        recipe = section(PAGE, "Serve public files under a domain")
+        requests = "".join(f"get {case}\n" for case in CASES)
+
+        output = self.run_isolated(
+            start_store,
+            self.blocks(recipe, ["store1"]),
+            on("store1", f"""
+                # The recipe assumes that the store has TLS.
+                sed -i s,https://127,{store_scheme}://127, /etc/nginx/conf.d/public-files.conf
+                systemctl restart nginx"""),
+            on("store1", FILL),
+            "boot 5 client\n",  # This starts a machine with the name client.
+            on("client", DEFINE_GET + requests)).stdout
+
+        results = [line.removeprefix("got ") for line in output.splitlines() if line.startswith("got ")]
         self.maxDiff = None
-        results = [line.removeprefix("got ") for line in said.splitlines() if line.startswith("got ")]
         self.assertEqual(dict(zip(CASES, results)), CASES)
 
-    def test_the_store_of_the_page(self):
-        machine = self.boot(["store1"], ["/mnt/disk1", "/mnt/disk2", "/mnt/disk3"])
+    def test_nginx_serves_only_the_bucket_from_the_store_of_the_page(self):
+        machine = self.boot(["store1"], mounts=["/mnt/disk1", "/mnt/disk2", "/mnt/disk3"])
         store = self.blocks(section(PAGE, "Set up the store"), ["store1"])
-        self.assert_responses(machine + store, "https")
 
-    def test_a_store_that_is_open_on_loopback(self):
-        store = on("store1", "apt install larder_1.deb; systemctl start larder-server")
-        self.assert_responses("boot 1\n" + store, "http")
+        self.assert_all_cases(start_store=machine + store, store_scheme="https")
+
+    def test_nginx_serves_only_the_bucket_from_a_store_without_credentials(self):
+        """The package's default store has no TLS, and allows everything to a local client such as nginx."""
+        store = on("store1", """
+            apt install larder_1.deb
+            systemctl start larder-server""")
+
+        self.assert_all_cases(start_store="boot 1\n" + store, store_scheme="http")

@@ -19,7 +19,7 @@ from harness import ROOT
 from transcript import SECRET_KEY, TERMINAL, assert_shown, commands
 
 # Starts the demo, and runs the commands that it suggests after "Try".
-DEMO = TERMINAL + """
+START_DEMO = TERMINAL + """
 start tools/demo.sh
 eval "$(sed -n '/^Try/,$s/^  //p' store.log)"
 """
@@ -27,53 +27,72 @@ GROW = "Add volumes, rebalance and rebuild"
 
 
 class ReadmeTest(CloneTest):
+    """`first_screen` is the README's text before its first section. `sections` has each section's text by its
+    heading, and `scripts` has the commands of those sections that have any."""
+
     def setUp(self):
         super().setUp()
         self.readme = (self.clone / "README.md").read_text()
         self.first_screen, *sections = self.readme.split("\n## ")
         self.sections = {text.split("\n")[0]: text for text in sections}
         self.scripts = {title: commands(text) for title, text in self.sections.items() if commands(text)}
+
+        # `make install` installs into ~/prefix. The scripts find those programs, and the aws command.
         self.env.update(PREFIX=str(self.home / "prefix"), AWS_EC2_METADATA_DISABLED="true",
                         PATH="%s/prefix/bin:%s/bin:%s" % (self.home, VENV, self.env["PATH"]))
 
     def test_first_screen(self):
         # The text before the first section fits a screen of 25 lines and 100 columns.
-        self.assertLessEqual(sum(len(line) // 100 + 1 for line in self.first_screen.splitlines()), 25)
+        screen_lines = sum(len(line) // 100 + 1 for line in self.first_screen.splitlines())
+        self.assertLessEqual(screen_lines, 25)
         self.assertIn("`make check`", self.first_screen)
         self.assertIn("`tools/test.sh`", self.first_screen)
+
         # These curl commands exit with 0 after any response, so the test checks the statuses.
-        said = self.run_isolated(
+        output = self.run_isolated(
             TERMINAL,
             "curl() { command curl -sS -w '[%{http_code}]' \"$@\"; }\n",
             commands(self.first_screen),
             "curl -L localhost:3000/greeting; stop").stdout
-        self.assertRegex(said, r"(?s)\[201\]hello\[200\]\[204\].*\[404\]$")
-        assert_shown(said, self.first_screen)
+
+        # The README stores, reads and deletes an object, which the test's own request then does not find.
+        self.assertRegex(output, r"(?s)\[201\]hello\[200\]\[204\].*\[404\]$")
+        assert_shown(output, self.first_screen)
 
     def test_add_volume(self):
+        # The README quotes this request within a sentence.
         [request] = re.findall(r"`(curl .*/add-volume)`", self.sections[GROW])
-        said = self.run_isolated(
-            TERMINAL,
-            """
-                echo 'voltimeout = 60s' >~/master.conf  # The response differs if a health check times out.
-                start tools/start.sh --master-config ~/master.conf
-                bin/larder-volume --dir ~/disk2 --port 3010 2>/dev/null & volume=$!
-                until curl -s -o /dev/null localhost:3010; do kill -0 $volume; sleep 0.05; done
-                """,
-            request.replace("HOST:PORT", "localhost:3010"),
-            "; stop; kill $volume").stdout
-        self.assertTrue(said.endswith("the volume is added\n"), said)
+        add_volume = request.replace("HOST:PORT", "localhost:3010")
 
-    def test_sections_for_one_machine(self):
-        # Only the sections "Use it" and GROW have commands.
-        use, grow = self.scripts.values()
-        # The reader presses Ctrl-C before each block.
-        grow = re.sub(r"^(?=start .*disk4\n.*rebalance|rm )", "stop\n", grow, flags=re.M)
-        said = self.run_isolated(
+        output = self.run_isolated(TERMINAL, f"""
+            # The response would differ if a health check timed out.
+            echo 'voltimeout = 60s' >~/master.conf
+            start tools/start.sh --master-config ~/master.conf
+
+            # Start another volume, and wait until it responds.
+            bin/larder-volume --dir ~/disk2 --port 3010 2>/dev/null &
+            volume=$!
+            until curl -s -o /dev/null localhost:3010; do kill -0 $volume; sleep 0.05; done
+
+            {add_volume}
+            stop
+            kill $volume""").stdout
+
+        self.assertTrue(output.endswith("the volume is added\n"), output)
+
+    def test_the_sections_use_grow_and_rebuild_a_store(self):
+        self.assertEqual(list(self.scripts), ["Use it", GROW])
+        use = self.scripts["Use it"]
+        # The reader presses Ctrl-C before the block that adds a fourth disk, and before the block that
+        # removes the index.
+        grow = re.sub(r"^(?=start .*disk4\n.*rebalance|rm )", "stop\n", self.scripts[GROW], flags=re.M)
+
+        output = self.run_isolated(
             TERMINAL,
             "make install; start tools/start.sh\n",
             use,
             """
+                # Besides the README's own objects, this one is deleted and restored.
                 larder put docs/readme README.md
                 larder rm docs/readme
                 larder undo docs/readme
@@ -85,36 +104,48 @@ class ReadmeTest(CloneTest):
                 larder get docs/readme | cmp README.md
                 larder stat docs/readme
                 larder status""").stdout
+
+        # The restored object is intact. `larder ls` has listed the README's object, and aws has listed both.
         self.assertEqual((self.clone / "copy.md").read_text(), self.readme)
-        self.assertRegex(said, r"\n/docs/LICENSE\n(?s:.*) LICENSE\n.* readme\n")
-        assert_shown(said, self.sections[GROW])
-        self.assertIn("/docs/LICENSE\n/docs/readme\n", said.partition("Rebuilding the index")[2])
+        self.assertRegex(output, r"\n/docs/LICENSE\n(?s:.*) LICENSE\n.* readme\n")
+        assert_shown(output, self.sections[GROW])
+
+        # The rebuilt index has both objects.
+        after_rebuild = output.partition("Rebuilding the index")[2]
+        self.assertIn("/docs/LICENSE\n/docs/readme\n", after_rebuild)
+
         # After the rebuild, the object has three replicas, and the volume of the fourth disk is up.
-        self.assertRegex(said, r"(?s)( there, .*){3}\nready\n.*:3004 +up")
+        self.assertRegex(output, r"(?s)( there, .*){3}\nready\n.*:3004 +up")
 
     def test_a_container_needs_no_root_access_key(self):
-        said = self.run_isolated(
-            ". ",
-            shlex.quote(os.path.join(ROOT, "tests/clients/support/container.sh")),
-            f"""
-                docker build -t larder -f tools/package/Containerfile .
-                docker run -d --name larder --hostname larder -v larder:/var/lib/larder \\
-                    -p 127.0.0.1:9000:9000 -p 127.0.0.1:3080:3080 larder
-                secret=$(docker exec larder larder key add app | {SECRET_KEY})
-                docker cp larder:/var/lib/larder/store/security/ca.pem .
-                curl -fs --retry 5 --retry-all-errors --cacert ca.pem -u "app:$secret" https://localhost:9000/
-                docker stop larder""").stdout
-        self.assertIn("ListAllMyBuckets", said)
+        simulated_docker = shlex.quote(os.path.join(ROOT, "tests/clients/support/container.sh"))
+
+        output = self.run_isolated(f"""
+            . {simulated_docker}
+            docker build -t larder -f tools/package/Containerfile .
+            docker run -d --name larder --hostname larder -v larder:/var/lib/larder \\
+                -p 127.0.0.1:9000:9000 -p 127.0.0.1:3080:3080 larder
+
+            # Create an access key in the container, and list the buckets with it from outside.
+            secret=$(docker exec larder larder key add app | {SECRET_KEY})
+            docker cp larder:/var/lib/larder/store/security/ca.pem .
+            curl -fs --retry 5 --retry-all-errors --cacert ca.pem -u "app:$secret" https://localhost:9000/
+            docker stop larder""").stdout
+
+        self.assertIn("ListAllMyBuckets", output)
 
     def test_start_keeps_its_store_in_the_clone(self):
-        said = self.run_isolated(
+        output = self.run_isolated(
             TERMINAL,
             """
-                start=$PWD/tools/start.sh
+                # Start the store from another directory, and store an object.
+                script=$PWD/tools/start.sh
                 cd ~/tmp
-                start "$start" --s3 off -p 4000 --console=off
+                start "$script" --s3 off -p 4000 --console=off
                 curl -fsL -X PUT -d kept localhost:4000/key
                 stop
+
+                # Start it from the clone, and read that object.
                 cd -
                 start tools/start.sh
                 curl -fsL localhost:3000/key
@@ -122,54 +153,71 @@ class ReadmeTest(CloneTest):
 
         # A start from another directory used the same store, built nothing, and left only the test's own log
         # there.
-        self.assertTrue(said.endswith("kept"), said)
-        self.assertNotIn("Building", said)
+        self.assertTrue(output.endswith("kept"), output)
+        self.assertNotIn("Building", output)
         self.assertEqual(os.listdir(self.home / "tmp"), ["store.log"])
 
     def test_start_uses_only_the_directories_that_it_is_given(self):
         self.run_isolated(
             """
-                start=$PWD/tools/start.sh
+                script=$PWD/tools/start.sh
                 cd ~/tmp
-                "$start" --setup-only 'a b'
-                "$start" --zone here --setup-only -- -c
-                "$start" --setup-only --dir=d
+
+                # The directory is an argument, which may have a space or look like an option.
+                "$script" --setup-only 'a b'
+                "$script" --zone here --setup-only -- -c
+
+                # The directory is in an option, or in a configuration file.
+                "$script" --setup-only --dir=d
                 echo 'dir = e' >conf
-                "$start" --setup-only --config conf""")
+                "$script" --setup-only --config conf""")
+
         # Each directory of a store gets a members.json.
         self.assertEqual(sorted(path.parent.name for path in self.home.rglob("members.json")),
                          ["-c", "a b", "d", "e"])
 
     def test_start_reports_a_failed_build(self):
         (self.clone / "Makefile").write_text("all:\n\t@echo the reason; false\n")
+
         done = run_command("tools/start.sh", "--setup-only", cwd=self.clone, env=self.env, exit_status=1)
+
         self.assertRegex(done.stderr, r"(?s)the reason\n.*the build failed")
         self.assertFalse((self.clone / "data").exists())
 
     def test_demo_has_the_ports_of_the_readme(self):
-        use = self.scripts["Use it"]
-        # The console responds on port 3080, and nothing listens any more after the demo has stopped.
-        said = self.run_isolated(DEMO + use + "curl -fs 127.0.0.1:3080; stop; ! ss -Hltn | grep .").stdout
-        self.assertIn("127.0.0.1:3001,127.0.0.1:3002,127.0.0.1:3003", said)
-        self.assertNotIn("is taken:", said)
+        output = self.run_isolated(START_DEMO, self.scripts["Use it"], """
+            # The console responds.
+            curl -fs 127.0.0.1:3080
+
+            # After the demo has stopped, nothing listens any more.
+            stop
+            ! ss -Hltn | grep .""").stdout
+
+        self.assertIn("127.0.0.1:3001,127.0.0.1:3002,127.0.0.1:3003", output)
+        self.assertNotIn("is taken:", output)
+        # The demo has removed its temporary store.
         self.assertEqual(list((self.home / "tmp").iterdir()), [])
 
     def test_a_second_demo_moves_to_free_ports(self):
-        said = self.run_isolated(DEMO + "tools/demo.sh --once").stdout
-        self.assertEqual(sorted(re.findall(r"Port (\d+) is taken: \w+ is on \d+", said)),
-                         ["3000", "3001", "3002", "3003", "3080", "9000"])
+        output = self.run_isolated(START_DEMO, "tools/demo.sh --once").stdout
+
+        taken_ports = re.findall(r"Port (\d+) is taken: \w+ is on \d+", output)
+        self.assertCountEqual(taken_ports, ["3000", "3001", "3002", "3003", "3080", "9000"])
 
 
 class LinkCheckerTest(unittest.TestCase):
     """In these examples, @ stands for "larder-", so that the checker does not report this file."""
 
+    # The tree's manual has an index, and one page with two headings and a code block.
+    TREE = {"manual/README.md": "[@a(7)](@a.7.md)\n",
+            "manual/@a.7.md": "## The master's disk\n## Use `ls`\n```\n# Comment\n```\n"}
+
     def problems(self, name, text):
-        """Returns what the checker prints for a small tree with this file added or replaced."""
+        """Returns the lines that the checker prints for TREE, with this file added below tools/."""
         root = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
         (root / "tools/manual").mkdir(parents=True)
         (root / "tools/internal").mkdir()
-        files = {"manual/README.md": "[@a(7)](@a.7.md)\n",
-                 "manual/@a.7.md": "## The master's disk\n## Use `ls`\n```\n# Comment\n```\n", name: text}
+        files = {**self.TREE, name: text}
         for path, content in files.items():
             (root / "tools" / path.replace("@", "larder-")).write_text(content.replace("@", "larder-"))
         script = shutil.copy(os.path.join(ROOT, "tools/internal/check-links.py"), root / "tools/internal")
@@ -180,29 +228,55 @@ class LinkCheckerTest(unittest.TestCase):
         lines = done.stdout.replace("larder-", "@").splitlines()
         return [line for line in lines if "check-links" not in line]
 
-    def test_every_spelling_of_a_reference_to_a_section(self):
-        # Each text refers to one heading. WORD becomes "disk", which is right, and then "disc".
-        for name, text in [("a.c", "/* See @a(7),\n * 'The master's\n * WORD'. */"),
-                           ("a.c", 'f("see @"\n  "a(7), \'The mas" \\\n  "ter\'s WORD\'");'),
-                           ("a.c", 'f("see \'The master\'s\\n"\n  "WORD\' in @a(7)");'),
-                           ("a.js", 'f("see @a(7), " +\n  "\'The master\'s WORD\'");'),
-                           ("a.conf", "# See @a(7), 'Use ls' and\n# 'The master's WORD'."),
-                           ("a.md", "See [@a(7)](manual/@a.7.md), 'The master's WORD'."),
-                           ("a.md", "# The master's disk\nSee 'The master's WORD', not `echo 'A'`.")]:
-            with self.subTest(text):
-                self.assertEqual(self.problems(name, text.replace("WORD", "disk")), [])
-                self.assertRegex("\n".join(self.problems(name, text.replace("WORD", "disc"))),
+    def test_every_spelling_of_a_reference_to_a_section_is_checked(self):
+        # Each case has a file's name and its text, which refers to the heading "The master's WORD".
+        cases = {
+            "a C comment of several lines": ("a.c", "/* See @a(7),\n * 'The master's\n * WORD'. */"),
+            "C strings that split words": ("a.c", 'f("see @"\n  "a(7), \'The mas" \\\n  "ter\'s WORD\'");'),
+            "the heading before the page": ("a.c", 'f("see \'The master\'s\\n"\n  "WORD\' in @a(7)");'),
+            "JavaScript strings with a plus": ("a.js", 'f("see @a(7), " +\n  "\'The master\'s WORD\'");'),
+            "the second of two headings": ("a.conf", "# See @a(7), 'Use ls' and\n# 'The master's WORD'."),
+            "a heading after a link": ("a.md", "See [@a(7)](manual/@a.7.md), 'The master's WORD'."),
+            "a heading of the same file":
+                ("a.md", "# The master's disk\nSee 'The master's WORD', not `echo 'A'`."),
+        }
+        for case, (name, text) in cases.items():
+            with self.subTest(case):
+                with_right_word = self.problems(name, text.replace("WORD", "disk"))
+                self.assertEqual(with_right_word, [])
+
+                with_wrong_word = self.problems(name, text.replace("WORD", "disc"))
+                self.assertRegex("\n".join(with_wrong_word),
                                  r"^tools/a\.\w+:\d: .* has no heading 'The master's disc'$")
 
-    def test_missing_pages_files_and_anchors(self):
-        for name, text, problem in [
-                ("a.c", "\n\n// @b(7)", "a.c:3: there is no page @b(7)"),
-                ("a.c", "// @a(7), 'Comment'", "a.c:1: @a(7) has no heading 'Comment'"),
-                ("a.md", "[web](https://example.org) [b](b.md)", "a.md:1: there is no file b.md"),
-                ("a.md", "[a](manual/@a.7.md#use-ls) [b](#b)", "a.md:1: a.md has no anchor #b"),
-                ("a.md", "[@a(7)](a.md)", "a.md:1: the link @a(7) leads to a.md"),
-                ("manual/@b.7.md", "", "manual/README.md:1: the index has no link to @b.7.md"),
-                ("manual/moved.txt", "@b.7 @c.7", "manual/moved.txt:1: there is no page @c.7"),
-                ("manual/moved.txt", "@a.7 @a.7", "manual/moved.txt:1: the page @a.7 still exists")]:
-            with self.subTest(text):
-                self.assertEqual(self.problems(name, text), ["tools/" + problem])
+    def test_a_reference_to_a_missing_page_is_reported_with_its_line(self):
+        self.assertEqual(self.problems("a.c", "\n\n// @b(7)"), ["tools/a.c:3: there is no page @b(7)"])
+
+    def test_a_comment_in_a_code_block_is_not_a_heading(self):
+        self.assertEqual(self.problems("a.c", "// @a(7), 'Comment'"),
+                         ["tools/a.c:1: @a(7) has no heading 'Comment'"])
+
+    def test_a_link_to_a_missing_file_is_reported_but_a_url_is_not(self):
+        self.assertEqual(self.problems("a.md", "[web](https://example.org) [b](b.md)"),
+                         ["tools/a.md:1: there is no file b.md"])
+
+    def test_a_link_to_a_missing_anchor_is_reported(self):
+        self.assertEqual(self.problems("a.md", "[a](manual/@a.7.md#use-ls) [b](#b)"),
+                         ["tools/a.md:1: a.md has no anchor #b"])
+
+    def test_a_link_that_names_a_page_must_lead_to_that_page(self):
+        self.assertEqual(self.problems("a.md", "[@a(7)](a.md)"),
+                         ["tools/a.md:1: the link @a(7) leads to a.md"])
+
+    def test_the_index_must_link_to_every_page(self):
+        self.assertEqual(self.problems("manual/@b.7.md", ""),
+                         ["tools/manual/README.md:1: the index has no link to @b.7.md"])
+
+    def test_the_successor_of_a_former_page_must_exist(self):
+        """A line of moved.txt names a former page, and then its successor."""
+        self.assertEqual(self.problems("manual/moved.txt", "@b.7 @c.7"),
+                         ["tools/manual/moved.txt:1: there is no page @c.7"])
+
+    def test_a_former_page_must_not_exist(self):
+        self.assertEqual(self.problems("manual/moved.txt", "@a.7 @a.7"),
+                         ["tools/manual/moved.txt:1: the page @a.7 still exists"])
