@@ -124,7 +124,7 @@ static void start_job(void)
 {
     world.settings.parsed[SETTING_LIFECYCLE] = job.rules;
     fake_config.lifecycle_day_ms = 10;
-    time_passes(10 * fake_config.lifecycle_day_ms);
+    time_passes(UINT64_C(10) * fake_config.lifecycle_day_ms);
     job.page = (struct lifecycle_page){
         .worker = &fake_worker, .catalog.versions = true, .name_offset = 1, .done = page_done};
     lifecycle_page_start(&job.page);

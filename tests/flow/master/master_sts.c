@@ -29,7 +29,8 @@
 /* The access key "brief" expires 1200 seconds after NOW_S. */
 #define ACCOUNTS "ann secret read\nbrief secret read,expires=2100-01-01T00:20:00Z\n"
 
-enum { HOUR_S = 3600, DAY_S = 24 * HOUR_S };
+#define HOUR_S UINT64_C(3600)
+#define DAY_S  (24 * HOUR_S)
 
 static const struct row {
     const char *name, *body;

@@ -128,11 +128,13 @@ START_TEST(a_locked_version_can_be_hidden_but_not_destroyed)
 }
 END_TEST
 
-static const struct edit_flow *const delete_and_put[] = {&delete_flow, &put_flow};
+static const struct {
+    const struct edit_flow *flow;
+} delete_and_put[] = {{&delete_flow}, {&put_flow}};
 
 START_TEST(an_edit_keeps_a_version_even_if_the_settings_are_lost)
 {
-    const struct edit_flow *flow = delete_and_put[_i];
+    const struct edit_flow *flow = delete_and_put[_i].flow;
     struct version_id id = put_version();
 
     /* The bucket now seems never to have had versioning. */
