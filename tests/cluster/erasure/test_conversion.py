@@ -164,6 +164,7 @@ class RebalanceTest(ConversionTest):
 
     def test_nothing_is_decoded_for_a_code_that_does_not_fit(self):
         store, _ = self.store_with_coded_objects()
+        self.expect(store.put("/new", content(1)), 201)
         self.restart_with(store, "--erasure", "4+2")  # It needs six volumes, and the store has four.
 
         store.run_larder("rebalance", exit_status=1)
