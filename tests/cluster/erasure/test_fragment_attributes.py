@@ -1,8 +1,8 @@
-"""Fragments get their attributes from the index, also after they have lost them.
+"""Tests that fragments get their extended attributes from the index, also after they have lost them.
 
 A fragment is sealed once an extended attribute has the manifest, which lists the MD5s of the object and of
-all its fragments. remove_attributes() removes all extended attributes of a file. put_coded() stores an object, and
-converts it to the three fragments of the code 2+1.
+all its fragments. put_coded() stores an object, and converts it to the three fragments of the code 2+1.
+UNLINK hides an object, and marks its files with an attribute.
 """
 import os
 import shutil
@@ -16,27 +16,42 @@ from harness import fetch, md5
 from no_attributes import deny_attributes
 from waiting import wait_for
 
+# Only a file above 1 MiB has block checksums, and each fragment has half of its object's size.
 SIZES = {"/small-fragments": 1500001, "/large-fragments": 3000001}
+
+
+def is_sealed(path):
+    try:
+        return MANIFEST in os.listxattr(path)
+    except FileNotFoundError:
+        return False
+
+
+def attributes_from_index(path):
+    """Returns the attributes of a fragment that only the index can restore."""
+    found = attributes(path)
+    return {name: found.get(name) for name in ("manifest", "fields", "unlinked")}
 
 
 class LostAttributes(CodedTest):
     def new_cluster(self, **options):
-        """Tells the volume servers the address of their master."""
+        """coded_store() calls this. Here, the volume servers get the address of their master."""
         return start(super().new_cluster(start=False, **options))
 
-    def filled_store(self):
+    def store_with_both_sizes(self):
+        """Returns a store with the coded objects of SIZES, and the bytes of each key."""
         store = self.coded_store()
-        values = {key: self.put_coded(store, key, size, **{"Cache-Control": "no-cache"})
-                  for key, size in SIZES.items()}
+        values = {}
+        for key, size in SIZES.items():
+            values[key] = self.put_coded(store, key, size, Cache_Control="no-cache")
         return store, values
 
-    def test_a_store_that_was_moved_without_attributes(self):
-        store, values = self.filled_store()
+    def test_a_store_that_was_copied_without_attributes_is_readable_and_gets_them_back(self):
+        store, values = self.store_with_both_sizes()
         self.put_coded(store, "/unlinked")
         self.expect(store.request("UNLINK", "/unlinked"), 204)
         paths = [file.path for key in (*values, "/unlinked") for file in files_of(store, key)]
-        kept = ("manifest", "fields", "unlinked")
-        before = [[attributes(path).get(name) for name in kept] for path in paths]
+        before = {path: attributes_from_index(path) for path in paths}
 
         # `cp -rp` drops the extended attributes.
         for server in (store.master, *store.volumes):
@@ -57,28 +72,37 @@ class LostAttributes(CodedTest):
 
         # The scrub restores the attributes.
         store.run_larder("scrub", "--wait")
-        self.assertEqual([[attributes(path).get(name) for name in kept] for path in paths], before)
         for path in paths:
+            self.assertEqual(attributes_from_index(path), before[path])
             self.assertEqual(attributes(path)["md5"], md5(Path(path).read_bytes()))
 
-    def test_a_corrupt_fragment_without_attributes_is_repaired(self):
-        store, values = self.filled_store()
+    def assert_reads_repair_fragments_without_attributes(self, corrupt):
+        """The first fragment of each object loses its attributes and its block checksums, so that it has no
+        evidence of its own content. Then corrupt(path) changes it."""
+        store, values = self.store_with_both_sizes()
         for key, value in values.items():
-            for spoil in (flip_in_file, os.truncate):
-                # The first fragment loses its attributes and its checksums, and is then corrupted.
-                path = files_of(store, key)[0].path
-                intact = md5(Path(path).read_bytes())
-                remove_attributes(path)
-                forget_checksums(store)
-                spoil(path, 1000)
-                self.assert_reads(store, key, value)
-                wait_for("the fragment is repaired", lambda path=path: is_sealed(path), every=0.1)
-                store.settle()
-                self.assertEqual(md5(Path(path).read_bytes()), intact)
+            path = files_of(store, key)[0].path
+            intact_md5 = md5(Path(path).read_bytes())
+            remove_attributes(path)
+            forget_checksums(store)
+            corrupt(path)
 
-    def test_unverified_fragments_justify_no_removal(self):
+            self.assert_reads(store, key, value)
+
+            wait_for("the fragment is repaired", lambda path=path: is_sealed(path), every=0.1)
+            store.settle()
+            self.assertEqual(md5(Path(path).read_bytes()), intact_md5)
+
+    def test_a_fragment_with_a_flipped_bit_and_without_attributes_is_repaired(self):
+        self.assert_reads_repair_fragments_without_attributes(lambda path: flip_in_file(path, at=1000))
+
+    def test_a_truncated_fragment_without_attributes_is_repaired(self):
+        self.assert_reads_repair_fragments_without_attributes(lambda path: os.truncate(path, length=1000))
+
+    def test_a_replica_is_not_removed_in_favour_of_unverified_fragments(self):
+        # With this option, the scrub may at once remove a file that no record lists.
         store = self.coded_store("2+1", "--orphan-after", "1ms")
-        value = content(1, 3000001)
+        value = content(1, size=3000001)
         self.expect(store.put("/key", value), 201)
         replica = files_of(store, "/key")[0].path
         shutil.copy2(replica, store.path("saved"))
@@ -88,20 +112,21 @@ class LostAttributes(CodedTest):
         # All fragments are corrupt, but nothing shows that. A replica returns as an unlisted file.
         for file in files_of(store, "/key"):
             remove_attributes(file.path)
-            flip_in_file(file.path, 1000)
+            flip_in_file(file.path, at=1000)
         shutil.copy2(store.path("saved"), replica)
 
         # The scrub must never remove that replica, and must enter it into the record again.
         def is_taken_back():
             store.request("POST", "/admin/scrub")
             self.assertIn("replica", labels_on_disks(store, "/key"))
-            return "replica" in store.record("/key").get("labels", ["replica"])
+            labels = store.record("/key").get("labels")
+            return labels is None or "replica" in labels  # A record of only replicas has no labels.
         wait_for("the replica is taken back", is_taken_back, every=0.2)
         self.assert_reads(store, "/key", value)
 
-    def test_a_head_has_a_fragment_verified_and_sealed(self):
+    def test_a_head_request_causes_a_fragment_without_attributes_to_be_verified_and_sealed(self):
         store = self.coded_store()
-        self.put_coded(store, "/key", 3000001)
+        self.put_coded(store, "/key", size=3000001)
         path = files_of(store, "/key")[0].path
         remove_attributes(path)
 
@@ -113,7 +138,7 @@ class LostAttributes(CodedTest):
         self.assertTrue(is_sealed(path))
 
     def test_a_disk_without_attributes_serves_fragments_but_accepts_none(self):
-        store, values = self.filled_store()
+        store, values = self.store_with_both_sizes()
 
         # Two of the three disks lose their support for attributes.
         for volume in store.volumes[:2]:
@@ -124,8 +149,10 @@ class LostAttributes(CodedTest):
         for key, value in values.items():
             self.assert_reads(store, key, value)
 
+        # A new object cannot be converted, and keeps its replicas.
         self.expect(store.put("/new", content(1)), 201)
-        self.assertIn("no extended attributes", store.run_larder("rebalance", exit_status=1).stderr)
+        rebalance = store.run_larder("rebalance", exit_status=1)
+        self.assertIn("no extended attributes", rebalance.stderr)
         wait_labels(store, "/new", ["replica"] * 3)
 
     def test_a_fragment_that_the_record_does_not_list_gets_no_seal(self):
@@ -135,8 +162,11 @@ class LostAttributes(CodedTest):
 
         # The first fragment is copied, without attributes, to the second fragment's volume.
         stray = shutil.copyfile(first.path, second.path.replace(second.label, first.label))
-        headers = self.expect(fetch("GET", url_of(store, stray), follow=False), 200).headers
-        self.assertEqual((headers.get("larder-manifest"), attributes(stray)), (None, {}))
+
+        response = self.expect(fetch("GET", url_of(store, stray), follow=False), 200)
+
+        self.assertNotIn("larder-manifest", response.headers)
+        self.assertEqual(attributes(stray), {})
 
 
 class LargeAttributes(CodedTest):
@@ -146,8 +176,9 @@ class LargeAttributes(CodedTest):
         key = (self.bucket + "/").ljust(749, "k")
 
         # S3 accepts at most these 64 headers of user metadata.
-        headers = {"content-type": "text/" + "t" * 250, "x-amz-meta-empty": "",
-                   **{"x-amz-meta-%02d" % n: "v" * 28 for n in range(63)}}
+        headers = {"content-type": "text/" + "t" * 250, "x-amz-meta-empty": ""}
+        for number in range(63):
+            headers[f"x-amz-meta-{number:02}"] = "v" * 28
         self.ok(self.s3.put(key, value, headers))
         convert(store, key, self.code)
         wait_labels(store, key, labels_of(self.code))
@@ -160,13 +191,6 @@ class LargeAttributes(CodedTest):
         for file in files_of(store, key):
             found = self.expect(fetch("HEAD", url_of(store, file.path)), 200).headers
             self.assertEqual({name: found.get(name) for name in headers}, headers)
-
-
-def is_sealed(path):
-    try:
-        return MANIFEST in os.listxattr(path)
-    except FileNotFoundError:
-        return False
 
 
 if __name__ == "__main__":

@@ -1,4 +1,4 @@
-"""Stalled downloads of a coded object hold little kernel memory, and survive an overwrite.
+"""Tests that stalled downloads of a coded object hold little kernel memory, and survive an overwrite.
 
 Objects have the code 4+2, and the server that a client reads from gathers them from four fragments. If the
 client stalls, that server asks the sources for holds. A hold keeps a fragment's file open, but leaves no
@@ -21,11 +21,17 @@ EARLIER = "bcd1197c"  # a commit of an earlier release
 
 def socket_memory(servers):
     """Returns the bytes that the kernel has charged to the servers' sockets."""
+    sockets = run_command("ss", "--no-header", "--oneline", "--tcp", "--memory", "--numeric", "--processes")
     total = 0
-    for line in run_command("ss", "-HOtmnp").stdout.splitlines():
-        if any("pid=%d," % server.pid in line for server in servers if server.process):
-            fields = dict(re.findall(r"([a-z]+)(\d+)", re.search(r"skmem:\((.*?)\)", line)[1]))
-            total += sum(int(fields[name]) for name in "rwf")  # received, queued and reserved
+    for line in sockets.stdout.splitlines():
+        if any(f"pid={server.pid}," in line for server in servers if server.process):
+            # An example is skmem:(r0,rb131072,t0,tb87040,f0,w0,o0,bl0,d0).
+            memory = re.search(r"skmem:\((.*?)\)", line)[1]
+            counters = dict(re.findall(r"([a-z]+)(\d+)", memory))
+            received = int(counters["r"])
+            queued = int(counters["w"])
+            reserved = int(counters["f"])
+            total += received + queued + reserved
     return total
 
 
@@ -37,14 +43,16 @@ def removed_files_in_use(volume):
 
 class StalledDownloads(CodedTest):
     def start_with_object(self, size):
+        """Starts a store with one coded object, whose key is `self.name` and whose bytes are `self.value`."""
         self.cluster = self.coded_store("4+2")
         self.name = self.bucket + "/k"
         self.value = self.put_coded(self.cluster, self.name, size)
 
     def stall(self, port, request):
         """Sends a request, and reads only the first byte of the response."""
-        connection = Raw(port, 60 * SLOW, rcvbuf=65536).send(request)
+        connection = Raw(port, timeout=60 * SLOW, rcvbuf=65536)
         self.addCleanup(connection.close)
+        connection.send(request)
         connection.buffer = connection.sock.recv(1)
         return connection
 
@@ -75,48 +83,57 @@ class StalledDownloads(CodedTest):
 
     def assert_downloads_complete(self, downloads):
         for download in downloads:
-            self.assertTrue(self.ok(download.answer()).body == self.value)
+            response = self.ok(download.answer())
+            self.assertTrue(response.body == self.value)
 
     def test_an_overwrite_cuts_off_none_of_200_downloads(self):
         self.start_with_object(8 * MIB)
         downloads = [self.stall_at_master() for _ in range(204)]
         self.wait_for_little_memory(downloads)
 
-        # Every tenth download and the last four are read to their ends.
         self.overwrite()
-        self.assert_downloads_complete(downloads[:200:10] + downloads[200:])
+
+        # Every tenth download and the last four are read to their ends.
+        self.assert_downloads_complete(downloads[:200:10])
+        self.assert_downloads_complete(downloads[-4:])
+
+        # The others are abandoned, which must release their holds.
         for download in downloads:
             download.close()
         wait_for("the volumes have closed the fragments",
-                 lambda: not any(map(removed_files_in_use, self.cluster.volumes)))
+                 lambda: not any(removed_files_in_use(volume) for volume in self.cluster.volumes))
 
-    def test_small_fragments_and_redirected_clients(self):
+    def test_redirected_downloads_of_small_fragments_hold_little_memory_and_survive_an_overwrite(self):
         self.start_with_object(4 * MIB)
         downloads = [self.stall_at_volume() for _ in range(8)]
         self.wait_for_little_memory(downloads)
+
         self.overwrite()
+
         self.assert_downloads_complete(downloads)
 
-    def test_downloads_that_decode(self):
+    def test_downloads_that_decode_hold_little_memory(self):
         self.start_with_object(16 * MIB)
+        volume_with = {file.label: file.volume for file in files_of(self.cluster, self.name)}
+        volume_with["1of4+2"].kill()
+        volume_with["3of4+2"].kill()
 
-        # The first and the third data fragment become unavailable.
-        for file in files_of(self.cluster, self.name)[0:3:2]:
-            file.volume.kill()
         downloads = [self.stall_at_master() for _ in range(8)]
+
         self.wait_for_little_memory(downloads)
         self.assert_downloads_complete(downloads)
 
-    def test_sources_of_an_earlier_release(self):
+    def test_downloads_from_sources_of_an_earlier_release_survive_an_overwrite(self):
         self.start_with_object(16 * MIB)
-
-        # The servers of two data fragments are downgraded.
-        for file in files_of(self.cluster, self.name)[1:3]:
-            file.volume.stop()
-            file.volume.argv = from_release(build_release(EARLIER), file.volume.argv)
-            file.volume.start()
+        volume_with = {file.label: file.volume for file in files_of(self.cluster, self.name)}
+        for volume in volume_with["2of4+2"], volume_with["3of4+2"]:
+            volume.stop()
+            volume.argv = from_release(build_release(EARLIER), volume.argv)
+            volume.start()
         self.cluster.catch_up()
+
         downloads = [self.stall_at_master() for _ in range(12)]
-        time.sleep(2)  # The gatherers ask for holds.
+        time.sleep(2)  # The gatherers ask for holds after a second.
         self.overwrite()
+
         self.assert_downloads_complete(downloads)
