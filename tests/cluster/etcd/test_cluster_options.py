@@ -39,23 +39,29 @@ class WithCertificates(Masters):
 class CertificateTest(MastersTest):
     cluster_class = WithCertificates
 
-    def test_client_certificate(self):
+    def test_an_unusable_certificate_file_is_refused_at_the_start(self):
         cluster = self.new_masters(masters=1, start=False)
-        (master,) = cluster.masters
+        master = cluster.master
         usual_argv = master.argv
+        absent = cluster.path("absent")
 
-        # Unusable files are refused at the start.
-        for option in ("--cluster-cert", "--cluster-ca"):
-            master.argv = usual_argv + [option, cluster.path("absent")]
-            self.refuse(master, f"{option} {cluster.path('absent')}: cannot use the file")
-        master.argv = usual_argv + ["--cluster-cert", cluster.authority.cert]
+        master.argv = [*usual_argv, "--cluster-cert", absent]
+        self.refuse(master, f"--cluster-cert {absent}: cannot use the file")
+
+        master.argv = [*usual_argv, "--cluster-ca", absent]
+        self.refuse(master, f"--cluster-ca {absent}: cannot use the file")
+
+        master.argv = [*usual_argv, "--cluster-cert", cluster.authority.cert]
         self.refuse(master, "found no private key")
 
-        # With a certificate and its key, the master reaches etcd.
-        master.argv = usual_argv + ["--cluster-cert", cluster.cert_and_key,
-                                    "--cluster-ca", cluster.authority.cert]
+    def test_a_master_reaches_etcd_with_a_client_certificate(self):
+        cluster = self.new_masters(masters=1, start=False)
+        master = cluster.master
+        master.argv += ["--cluster-cert", cluster.cert_and_key, "--cluster-ca", cluster.authority.cert]
+
         start_together(cluster.volumes)
         master.start()
+
         cluster.put_soon(master, "/key", "value", seconds=60)
         wait_for("etcd is healthy", lambda: cluster.state(master)["etcd"][0]["healthy"])
 
@@ -72,7 +78,8 @@ class ClusterOptionsTest(MastersTest):
         wait_for_log(joiner, "waiting-for-log")
         # With ?stale, a read does not wait for the index to be up to date, but it is refused too.
         for query in ("", "stale"):
-            self.assertIn(b"--cluster-join", self.expect(cluster.get_at(joiner, "/key", query), 503).body)
+            refusal = self.expect(cluster.get_at(joiner, "/key", query), 503)
+            self.assertIn(b"--cluster-join", refusal.body)
         self.assertNotIn("store-published", joiner.log_text())
 
         # It joins as soon as the founder has started.
@@ -106,53 +113,68 @@ class ClusterOptionsTest(MastersTest):
         cluster.master.start()
         wait_for("the new master serves the object", lambda: cluster.get_at(joiner, "/key").body == b"value")
 
-    def test_advice_with_a_managed_etcd(self):
+    def managed_cluster(self):
         cluster = self.new_masters(masters=1, master_options=["--cluster-maintain"])
         cluster.put_soon(cluster.master, "/key", "value", seconds=60)
+        return cluster
+
+    def assert_advice(self, master, event, advice):
+        """Checks the first log line about the event. A user of `larder server` does not choose
+        --cluster-prefix, so the line must not suggest that option."""
+        log = wait_for_log(master, event)
+        line = next(line for line in log.splitlines() if event in line)
+        self.assertIn(advice, line)
+        self.assertNotIn("--cluster-prefix", line)
+
+    def test_a_master_points_to_the_manual_if_a_managed_etcd_loses_the_log(self):
+        cluster = self.managed_cluster()
         head = base64_of(b"/larder/head")  # This key has the log's last sequence number.
 
-        def await_advice(event):
-            """Returns the first line about the event, which must not suggest --cluster-prefix."""
-            log = wait_for_log(cluster.master, event)
-            advice = next(line for line in log.splitlines() if event in line)
-            self.assertNotIn("--cluster-prefix", advice)
-            return advice
-
-        # The log disappears from etcd, and then returns at an earlier position.
+        # The log disappears from etcd.
         cluster.etcd("kv/deleterange", key=head)
-        self.assertIn("larder-failover(7)", await_advice("event=log-gone"))
+        self.assert_advice(cluster.master, event="event=log-gone", advice="larder-failover(7)")
+
+        # It returns at an earlier position.
         cluster.etcd("kv/put", key=head, value=base64_of(b"0"))
-        self.assertIn("larder-failover(7)", await_advice("ahead of the log"))
+        self.assert_advice(cluster.master, event="ahead of the log", advice="larder-failover(7)")
 
-        # etcd belongs to another store.
+    def test_a_master_refuses_to_start_if_its_managed_etcd_belongs_to_another_store(self):
+        cluster = self.managed_cluster()
         cluster.master.stop()
-        cluster.etcd("kv/put", key=base64_of(b"/larder/store"), value=base64_of(b'{"id":"other"}'))
-        self.refuse(cluster.master, "another store")
-        self.assertIn("move the directory away", await_advice("another store"))
 
-    def test_health_of_each_member(self):
+        cluster.etcd("kv/put", key=base64_of(b"/larder/store"), value=base64_of(b'{"id":"other"}'))
+
+        self.refuse(cluster.master, "another store")
+        self.assert_advice(cluster.master, event="another store", advice="move the directory away")
+
+    def test_the_status_shows_the_health_of_each_member_of_etcd(self):
         cluster = self.new_masters(masters=1, etcds=3)
+        first, second, third = cluster.etcds
 
         def members():
             return cluster.state(cluster.master)["etcd"]
 
-        def wait_for_health(*expected):
+        def wait_until_healthy_are(*healthy):
+            expected = [etcd in healthy for etcd in cluster.etcds]
             wait_for(f"the members' health is {expected}",
-                     lambda: tuple(member["healthy"] for member in members()) == expected, every=0.2)
+                     lambda: [member["healthy"] for member in members()] == expected, every=0.2)
 
-        wait_for_health(True, True, True)
+        wait_until_healthy_are(first, second, third)
         for member, etcd in zip(members(), cluster.etcds):
             self.assertEqual(member["url"], etcd.url)
             self.assertRegex(member["version"], r"^3\.\d+\.\d+")
 
-        cluster.etcds[0].pause()
-        wait_for_health(False, True, True)
+        # Two members are a quorum, so writes still work.
+        first.pause()
+        wait_until_healthy_are(second, third)
         cluster.put_soon(cluster.master, "/key", "value", seconds=60)
 
-        cluster.etcds[1].kill()
-        wait_for_health(False, False, False)  # The last one responds, but has no quorum.
-        cluster.etcds[0].resume()
-        wait_for_health(True, False, True)
+        # No member is healthy now. The third responds, but has no quorum.
+        second.kill()
+        wait_until_healthy_are()
+
+        first.resume()
+        wait_until_healthy_are(first, third)
 
     def test_a_high_term_of_an_earlier_log_pauses_no_writes(self):
         """A term is the period of one leader. Volume servers that have seen a much higher term than the
@@ -162,7 +184,8 @@ class ClusterOptionsTest(MastersTest):
         def write_succeeds():
             for volume in cluster.volumes:  # A volume server would forget the term after a minute.
                 self.expect(fetch("GET", volume.url + "/admin/health", headers={"Larder-Term": "99999"}), 200)
-            return cluster.put_at(cluster.master, "/" + os.urandom(4).hex(), "value").status == 201
+            new_key = "/" + os.urandom(4).hex()
+            return cluster.put_at(cluster.master, new_key, "value").status == 201
 
         # The limit is well below the minute after which writes would work anyway.
         wait_for("the volume servers accept the new leader", write_succeeds, within=30 * SLOW, every=0.2)

@@ -1,4 +1,4 @@
-"""In a cluster, a DELETE responds before its last commit, and later requests do not notice.
+"""Tests that in a cluster, a DELETE responds before its last commit, and later requests do not notice.
 
 A DELETE first replaces the key's record with a tombstone, which stays until the replicas are gone. The last
 commit removes that tombstone. Each commit reaches the other masters through an append to their log in etcd.
@@ -8,6 +8,8 @@ import json
 from http11 import Client
 from masters import MastersTest, base64_of
 from timing import has_speed_limit, speed_limit
+
+ATTEMPTS = 5  # A request must arrive before the last commit to prove anything, so each test tries again.
 
 
 class EarlyDeletes(MastersTest):
@@ -25,9 +27,9 @@ class EarlyDeletes(MastersTest):
 
     def count_appends(self):
         """Returns how often the masters have appended to their log in etcd."""
-        head = self.cluster.etcd("kv/range", key=base64_of(b"/larder/head"))[1]["kvs"][0]
+        _, response = self.cluster.etcd("kv/range", key=base64_of(b"/larder/head"))
         # Each append rewrites this key, and etcd's `version` counts the writes of a key.
-        return int(head["version"])
+        return int(response["kvs"][0]["version"])
 
     @has_speed_limit
     def test_deletes_share_their_last_commit_with_the_next_one(self):
@@ -39,28 +41,53 @@ class EarlyDeletes(MastersTest):
         before = self.count_appends()
         for key in keys:
             self.expect(self.send("DELETE", key), 204)
-        speed_limit("appends per DELETE", (self.count_appends() - before) / len(keys), 1.5)
+        appends = self.count_appends() - before
 
+        # Without sharing, each DELETE would need two appends.
+        speed_limit("appends per DELETE", appends / len(keys), limit=1.5)
         for key in keys:
             self.expect(self.send("GET", key + "?record"), 404)
 
-    def test_the_key_is_completely_gone_after_the_response(self):
-        for _ in range(5):
-            # Right after a DELETE, no record, pending work or tombstone is visible.
+    def test_no_record_is_visible_right_after_a_delete(self):
+        for _ in range(ATTEMPTS):
             self.put_and_delete()
-            self.expect(self.send("GET", "/k?record"), 404)
-            self.put_and_delete()
-            self.assertEqual(json.loads(self.send("GET", "/admin/keys?work").body)["records"], [])
-            self.put_and_delete()
-            self.assertNotIn(b"tombstone", self.send("GET", "/admin/checkpoint").body)
 
-            # Later writes find the key absent, and a new object begins at generation 0. It would get a
-            # higher generation (version number) if the index still had a record of the key.
+            self.expect(self.send("GET", "/k?record"), 404)
+
+    def test_no_pending_work_is_listed_right_after_a_delete(self):
+        for _ in range(ATTEMPTS):
             self.put_and_delete()
+
+            listing = self.send("GET", "/admin/keys?work")
+
+            self.assertEqual(json.loads(listing.body)["records"], [])
+
+    def test_a_copy_of_the_index_has_no_tombstone_right_after_a_delete(self):
+        for _ in range(ATTEMPTS):
+            self.put_and_delete()
+
+            checkpoint = self.send("GET", "/admin/checkpoint")
+
+            self.assertNotIn(b"tombstone", checkpoint.body)
+
+    def test_a_second_delete_finds_no_key(self):
+        for _ in range(ATTEMPTS):
+            self.put_and_delete()
+
             self.expect(self.send("DELETE", "/k"), 404)
+
+    def test_a_put_that_requires_the_key_fails_right_after_a_delete(self):
+        for _ in range(ATTEMPTS):
             self.put_and_delete()
+
             self.expect(self.send("PUT", "/k", b"y", {"If-Match": "*"}), 412)
+
+    def test_a_new_object_begins_at_generation_0_right_after_a_delete(self):
+        """It would get a higher generation (version number) if the index still had a record of the key."""
+        for _ in range(ATTEMPTS):
             self.put_and_delete()
+
             self.expect(self.send("PUT", "/k", b"y", {"If-None-Match": "*"}), 201)
+
             self.assertEqual(self.cluster.record("/k")["generation"], 0)
             self.expect(self.send("DELETE", "/k"), 204)

@@ -1,4 +1,4 @@
-"""A master cluster whose etcd is at its quota keeps its leader, and frees the space if it may.
+"""Tests that a master cluster whose etcd is at its quota keeps its leader, and frees the space if it may.
 
 The leader commits each change by an append to a log in etcd, so it cannot write while etcd is full. The
 status calls the leader "writer". With --cluster-maintain, the masters defragment etcd and clear its alarm.
@@ -13,17 +13,20 @@ from waiting import wait_for, wait_for_log
 
 
 class FullEtcdTest(MastersTest):
-    fill, delete, end_alarm = QuotaCases.fill, QuotaCases.delete, QuotaCases.end_alarm
+    # These helpers are borrowed, because deriving from QuotaCases would run its tests too.
+    fill_etcd = QuotaCases.fill
+    delete_from_etcd = QuotaCases.delete
+    end_alarm = QuotaCases.end_alarm
 
     def delete_filler(self, cluster):
-        """Deletes the keys with which fill() has filled etcd, and returns etcd's revision."""
-        return self.delete(cluster, b"/filler/", b"/filler0")
+        """Deletes the keys with which fill_etcd() has filled etcd, and returns etcd's revision."""
+        return self.delete_from_etcd(cluster, b"/filler/", end=b"/filler0")  # "0" follows "/" in ASCII.
 
     def cluster_with_full_etcd(self, *master_options, **layout):
         cluster = self.new_masters(etcd_options=["--quota-backend-bytes", str(8 << 20)],
                                    master_options=["--overwrite", *master_options], **layout)
         cluster.put_soon(cluster.master, "/before", "value")
-        self.fill(cluster)
+        self.fill_etcd(cluster)
         return cluster
 
     def test_a_stalled_append_does_not_cost_the_leader_its_place(self):
@@ -50,20 +53,26 @@ class FullEtcdTest(MastersTest):
         self.end_alarm(cluster)
         cluster.put_soon(cluster.master, "/after", "value", seconds=60)
 
-    def test_maintenance_with_a_leader(self):
+    def test_the_leader_defragments_a_managed_etcd_and_writes_again(self):
         cluster = self.cluster_with_full_etcd("--cluster-maintain", masters=1, etcds=3)
+
         self.delete_filler(cluster)
+
         wait_for_log(cluster.master, "event=defragmented")
         cluster.put_soon(cluster.master, "/after", "value", seconds=90)
 
-    def test_maintenance_without_a_leader(self):
+    def test_a_master_frees_a_managed_etcd_although_no_leader_can_be_elected(self):
+        """A full etcd refuses the write that elects a leader."""
         cluster = self.cluster_with_full_etcd("--cluster-maintain", masters=2)
-        for master in cluster.masters:
-            master.stop()
+        first, second = cluster.masters
+        first.stop()
+        second.stop()
         self.delete_filler(cluster)
-        cluster.masters[1].start()
-        cluster.put_soon(cluster.masters[1], "/after", "value", seconds=90)
-        self.expect(cluster.get_at(cluster.masters[1], "/before"), 200)
+
+        second.start()
+
+        cluster.put_soon(second, "/after", "value", seconds=90)
+        self.expect(cluster.get_at(second, "/before"), 200)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,7 @@
-"""What idle masters ask of etcd and of each other. The renewals of their leases serve as the clock."""
+"""Tests how little idle masters ask of etcd and of each other.
+
+Each master regularly renews its lease in etcd. The tests use the number of those renewals as their clock.
+"""
 import collections
 import os
 import re
@@ -29,7 +32,7 @@ class IdleMastersTest(MastersTest):
     def setUp(self):
         super().setUp()
         self.authority = Authority()
-        self.tls = self.authority.options()
+        self.tls = self.authority.options()  # The volume server gets a certificate of its own.
         self.cluster = self.new_masters(masters=2, volumes=1, volume_options=self.authority.options(),
                                         master_options=[*self.tls, "--log-level", "debug"])
 
@@ -39,21 +42,32 @@ class IdleMastersTest(MastersTest):
         samples = []
 
         def has_passed():
-            samples.append(count_work(self.cluster))
-            periods = (samples[-1] - earlier for earlier in samples)
-            return any(work["LeaseKeepAlive"] >= RENEWALS and is_quiet(work) for work in periods)
+            now = count_work(self.cluster)
+            samples.append(now)
+            for earlier in samples:
+                work = now - earlier
+                if work["LeaseKeepAlive"] >= RENEWALS and is_quiet(work):
+                    return True
+            return False
         wait_for(what, has_passed, every=0.5)
 
     def test_most_requests_to_etcd_renew_a_lease(self):
-        self.await_quiet_period("etcd gets no more other requests than renewals",
-                                lambda work: work.total() - work["handshakes"] <= 2 * work["LeaseKeepAlive"])
+        def is_mostly_renewals(work):
+            renewals = work["LeaseKeepAlive"]
+            other_requests = work.total() - work["handshakes"] - renewals
+            return other_requests <= renewals
+
+        self.await_quiet_period("etcd gets no more other requests than renewals", is_mostly_renewals)
 
     def test_only_a_new_certificate_needs_a_handshake(self):
-        self.await_quiet_period("the masters make no handshakes", lambda work: not work["handshakes"])
+        self.await_quiet_period("the masters make no handshakes", lambda work: work["handshakes"] == 0)
 
         # The masters' certificate is replaced with one for another name.
-        for path, option in zip(self.authority.issue("DNS:other.invalid"), ("--tls-cert", "--tls-key")):
-            os.replace(path, self.tls[self.tls.index(option) + 1])
+        new_certificate, new_key = self.authority.issue("DNS:other.invalid")
+        os.replace(new_certificate, self.cluster.master.option("--tls-cert"))
+        os.replace(new_key, self.cluster.master.option("--tls-key"))
+
+        # Each master can notice the wrong name only in a new handshake with the other.
         for master in self.cluster.masters:
             wait_for_log(master, re.compile("master-unreachable.*not for this address"))
 

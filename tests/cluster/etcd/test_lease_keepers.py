@@ -1,4 +1,4 @@
-"""On a congested network, the leader renews its lease through every endpoint of etcd.
+"""Tests that on a congested network, the leader renews its lease through every endpoint of etcd.
 
 The leader keeps its place by renewing a lease in etcd. Here, the endpoints are two slow relays in front of
 the same etcd.
@@ -22,14 +22,20 @@ class SlowEndpoint(HttpRelay):
     def respond(self, request):
         time.sleep(0.07)  # The master looks for congestion only in slow calls.
         response = self.forward(request)
-        if request.path.endswith("/keepalive") and "TTL" in json.loads(response.body).get("result", {}):
-            self.renewals += 1
+
+        # The response to a renewal has a TTL only if the lease is still valid.
+        if request.path.endswith("/keepalive"):
+            result = json.loads(response.body).get("result", {})
+            if "TTL" in result:
+                self.renewals += 1
         return response
 
 
 def simulate_congestion(master, library):
     """From its next start on, the kernel seems to report long round trips on the master's connections."""
     run_command("cc", "-shared", "-fPIC", "-o", library, SUPPORT + "/long_round_trips.c")
+
+    # AddressSanitizer would otherwise insist on being the first library.
     asan_options = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
     master.environment = {**os.environ, "LD_PRELOAD": library, "ASAN_OPTIONS": asan_options}
 

@@ -1,4 +1,4 @@
-"""Under `larder server`, the leader's commits return to its own member of etcd.
+"""Tests that under `larder server`, the leader's commits return to its own member of etcd.
 
 With --cluster-maintain, which `larder server` passes, a master regards the first endpoint in --cluster as the
 member of etcd on its own machine.
@@ -12,6 +12,7 @@ from waiting import wait_for
 
 
 def count_transactions(etcd):
+    """Returns how many transactions this member has received. Each commit of the leader is one."""
     metrics = fetch("GET", etcd.url + "/metrics").body.decode()
     return int(re.search(r'^grpc_server_started_total\{grpc_method="Txn".* (\d+)$', metrics, re.M)[1])
 
@@ -23,14 +24,21 @@ class OwnMember(MastersTest):
         cluster = self.new_masters(masters=1, etcds=3, volumes=1, replicas=1,
                                    master_options=["--cluster-maintain", "--overwrite", "--grace", "100ms"])
         own_member = cluster.etcds[0]
+
+        # While its own member is down, the leader commits through another.
         own_member.kill()
         cluster.put_soon(cluster.master, "/k", "x", seconds=30)
         own_member.start()
 
+        puts = 5
+        least_commits_per_put = 2
+
         def commits_go_to_own_member():
             before = count_transactions(own_member)
-            stored = all(cluster.put_at(cluster.master, "/k", "x").status == 201 for _ in range(5))
-            # Each PUT makes at least two commits.
-            return stored and count_transactions(own_member) >= before + 10
+            for _ in range(puts):
+                response = cluster.put_at(cluster.master, "/k", "x")
+                if response.status != 201:
+                    return False
+            return count_transactions(own_member) - before >= puts * least_commits_per_put
 
         wait_for("the commits go to the first member", commits_go_to_own_member, every=1)

@@ -1,4 +1,4 @@
-"""While a commit is held up, only the reads that it may concern wait for it.
+"""Tests that while a commit is held up, only the reads that it may concern wait for it.
 
 The leader commits a change by appending it to a log in etcd, from which every master applies it to its index.
 Keys are hashed into slots. For each slot, the leader knows the sequence number in the log that a master must
@@ -25,9 +25,14 @@ DELETED = "/plain/only"  # Nobody creates its bucket, so the bucket exists only 
 
 
 def changes_deleted_key(transaction):
-    puts = [put for operation in json.loads(transaction).get("success", []) for put in operation.values()]
+    """Returns whether the body of a request to etcd commits a change of DELETED."""
     # A commit announces the change of a key with an operation on "!e" (INDEX_EVENT) and that key.
-    return any(b"!e" + DELETED.encode() in base64.b64decode(put.get("value", "")) for put in puts)
+    announcement = b"!e" + DELETED.encode()
+    for operation in json.loads(transaction).get("success", []):
+        for request in operation.values():
+            if announcement in base64.b64decode(request.get("value", "")):
+                return True
+    return False
 
 
 class HoldingRelay(HttpRelay):
@@ -35,7 +40,9 @@ class HoldingRelay(HttpRelay):
     then withholds every response about the log, so that no master can apply the change."""
 
     def __init__(self, etcd):
-        self.armed, self.holding, self.released = False, threading.Event(), threading.Event()
+        self.armed = False
+        self.holding = threading.Event()
+        self.released = threading.Event()
         super().__init__(etcd.address)
 
     def arm(self):
@@ -52,11 +59,15 @@ class HoldingRelay(HttpRelay):
         if self.armed and LOG in request.body:
             if changes_deleted_key(request.body):
                 self.holding.set()
-            if self.holding.is_set() or json.loads(response.body).get("kvs"):  # A fetch may be first.
+
+            # A master may fetch the new entry before the relay has seen the response to the commit.
+            has_entries = bool(json.loads(response.body).get("kvs"))
+            if self.holding.is_set() or has_entries:
                 self.released.wait()
         return response
 
 
+# `head` has the bytes of the request, which a test sends without waiting for the response.
 Read = collections.namedtuple("Read", "port method head")
 
 
@@ -101,15 +112,20 @@ def unconcerned_reads(master):
 
 def status_soon(read):
     """Returns the status, or None if the request seems to wait."""
-    with contextlib.suppress(TimeoutError), Raw(read.port, 0.1 * SLOW) as connection:
-        return connection.send(read.head).answer(read.method).status
-    return None
+    try:
+        with Raw(read.port, timeout=0.1 * SLOW) as connection:
+            connection.send(read.head)
+            return connection.answer(read.method).status
+    except TimeoutError:
+        return None
 
 
 @no_stalls
 class ReadsBesideCommitsTest(MastersTest):
     def setUp(self):
-        cluster = self.cluster = self.new_masters(masters=2, volumes=1, replicas=1, start=False)
+        """Starts two masters that reach etcd through `self.relay`, and stores /bucket/other."""
+        self.cluster = self.new_masters(masters=2, volumes=1, replicas=1, start=False)
+        cluster = self.cluster
         self.relay = self.enterContext(HoldingRelay(cluster.etcds[0]))
         for master in cluster.masters:
             master.argv[master.argv.index("--cluster") + 1] = self.relay.url
@@ -146,10 +162,11 @@ class ReadsBesideCommitsTest(MastersTest):
             deletion = pool.submit(fetch, "DELETE", url)
             wait_for("the relay holds the commit", self.relay.holding.is_set, every=0.001)
 
+            # The concerned reads are sent, and then the others must overtake them.
             waiting = []
             for master in cluster.masters:
                 for read, reflects_deletion in concerned_reads(master):
-                    connection = stack.enter_context(Raw(read.port, 60 * SLOW))
+                    connection = stack.enter_context(Raw(read.port, timeout=60 * SLOW))
                     connection.send(read.head)
                     waiting.append((connection, reflects_deletion))
             have_passed = self.unconcerned_reads_pass(deletion)
@@ -158,24 +175,35 @@ class ReadsBesideCommitsTest(MastersTest):
             # No index had the deletion when these reads arrived, so only one that has waited knows of it.
             for connection, reflects_deletion in waiting:
                 response = connection.answer()
-                self.assertTrue(response.status == 503 or reflects_deletion(response), response.body)
+                if response.status != 503:  # A master may also give up waiting.
+                    self.assertTrue(reflects_deletion(response), response.body)
         return have_passed
 
     def test_only_the_reads_that_a_commit_concerns_wait(self):
         # The leader may give up the held commit before all reads are served, so one success suffices.
-        self.assertTrue(any(self.hold_a_deletion() for _ in range(5)), "reads of other objects have waited")
+        for _ in range(5):
+            others_have_passed = self.hold_a_deletion()
+            if others_have_passed:
+                return
+        self.fail("reads of other objects have waited")
 
     def needed_by_other(self):
         """Returns the sequence number that a read of /bucket/other needs, according to the leader."""
-        # 3860 is the slot of /bucket/other. The response has "LEASE N.N", with "-" for a change that is still
-        # being committed. A leader without a read lease responds with a single number, the head of the log.
-        # Asking for the slot twice tells these two responses apart.
-        url = self.cluster.writer().url + "/admin/health?log-head=3860.3860"
+        # The response has "LEASE N.N", with "-" for a change that is still being committed. A leader without
+        # a read lease responds with a single number, the head of the log. Asking for the slot twice tells
+        # these two responses apart.
+        slot_of_other = 3860
+        url = f"{self.cluster.writer().url}/admin/health?log-head={slot_of_other}.{slot_of_other}"
 
-        def numbers():
-            found = fetch("GET", url).headers["larder-log-head"].split()[1].split(".")
-            return len(found) == 2 and "-" not in found and found
-        return int(wait_for("the leader responds for each slot", numbers)[0])
+        def sequences_of_both_slots():
+            header = fetch("GET", url).headers["larder-log-head"]
+            sequences = header.split()[1].split(".")
+            if len(sequences) != 2 or "-" in sequences:
+                return None
+            return sequences
+
+        sequence, _ = wait_for("the leader responds for each slot", sequences_of_both_slots)
+        return int(sequence)
 
     def test_writes_of_objects_change_nothing_that_all_reads_wait_for(self):
         endpoint = endpoint_of(self.cluster.writer())
@@ -187,7 +215,7 @@ class ReadsBesideCommitsTest(MastersTest):
         earlier = self.needed_by_other()
         wait_for("versioning is on",
                  lambda: endpoint.put("/versioned", versioning, versioning="").status == 200)
-        self.cluster.url = self.cluster.writer().url
+        self.cluster.url = self.cluster.writer().url  # The harness sends its requests to this master.
         self.cluster.settle()
         before = self.needed_by_other()
         self.assertGreater(before, earlier)

@@ -1,4 +1,4 @@
-"""A follower serves a read whose files the leader removes after the follower has looked them up."""
+"""Tests a follower's read whose file the leader removes after the follower has found it in its index."""
 import unittest
 
 from harness import free_port, start_together
@@ -35,13 +35,17 @@ class ReadsThatRace(MastersTest):
         cluster.start_master()
 
         wait_for("there is a bucket", lambda: endpoint_of(cluster.master).put("/bucket").status in (200, 409))
-        leader, follower = endpoint_of(cluster.writer()), endpoint_of(cluster.followers()[0])
+        leader = endpoint_of(cluster.writer())
+        follower = endpoint_of(cluster.followers()[0])
 
-        # The relay deletes the key just as the follower asks for its file.
         for _ in range(10):  # The follower sometimes learns of the deletion in time anyway.
             self.expect(leader.put("/bucket/k", b"value" * 9000), 200)
+
+            # The relay deletes the key just as the follower asks for its file.
             relay.changes.append(lambda: leader.delete("/bucket/k"))
-            self.expect(follower.get("/bucket/k"), 404)
+            response = follower.get("/bucket/k")
+
+            self.expect(response, 404)
 
 
 if __name__ == "__main__":

@@ -30,32 +30,37 @@ def await_refusal(master, cause):
 
 
 class SoleMasterTest(ClusterTest):
-    def test_an_event_loop_hangs(self):
+    def test_a_master_reports_that_it_is_sick_while_an_event_loop_hangs(self):
+        # The master has two event loops, so one can still respond while the other hangs.
         cluster = self.new_cluster(volumes=1, replicas=1, volume_options=["--sync", "none"], master_options=[
             "--threads", "2", "--cache", "1M", "--sync", "none", "--session-ttl", "3s"])
+
         # The keys are long and random, so that they do not fit in the cache.
         keys = [f"/{number:03}" + random.Random(number).randbytes(490).hex() for number in range(600)]
-        with ThreadPoolExecutor(8) as pool:
+        uncached_key = keys[len(keys) // 2]
+        with ThreadPoolExecutor(max_workers=8) as pool:
             # Threads cannot share cluster.put(), whose one connection would mix up their responses.
-            statuses = pool.map(lambda key: fetch("PUT", cluster.key_url(key), b"value").status, keys)
-            self.assertEqual(set(statuses), {201})
+            uploads = [pool.submit(fetch, "PUT", cluster.key_url(key), b"value") for key in keys]
+        for upload in uploads:
+            self.expect(upload.result(), 201)
 
-            cluster.master.stop()
-            disk = SlowIndex(cluster.path("slow"))
-            disk.apply_to(cluster.master)
-            cluster.start_master()
-            cluster.settle()
+        cluster.master.stop()
+        disk = SlowIndex(cluster.path("slow"))
+        disk.apply_to(cluster.master)
+        cluster.start_master()
+        cluster.settle()
 
+        with ThreadPoolExecutor(max_workers=1) as pool:
             # A read from the index hangs, so the master reports that it is sick.
             disk.delay(FOREVER_MS)
             try:
-                read = pool.submit(fetch, "GET", cluster.key_url(keys[300]), timeout=300 * SLOW)
+                read = pool.submit(fetch, "GET", cluster.key_url(uncached_key), timeout=300 * SLOW)
                 await_refusal(cluster.master, b"this master is sick: it has stopped handling some of its")
             finally:
                 disk.delay(0)
 
-            # The read and the master recover when the disk does.
-            self.expect(read.result(), 200)
+        # The read and the master recover when the disk does.
+        self.expect(read.result(), 200)
         cluster.wait_master_ready()
 
 
@@ -75,7 +80,9 @@ class FullLeaderTest(MastersTest):
         second.start()
         await_refusal(second, b"is sick: its index disk is full")
         self.expect(cluster.put_at(second, "/key", "value"), 507)
-        self.assertNotIn('reason="its index disk is full"', first.log_text() + second.log_text())
+        reason_for_giving_way = 'reason="its index disk is full"'
+        self.assertNotIn(reason_for_giving_way, first.log_text())
+        self.assertNotIn(reason_for_giving_way, second.log_text())
 
         # A master with free space does, and writes then work through every master.
         third.start()
