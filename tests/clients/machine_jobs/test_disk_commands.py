@@ -23,6 +23,9 @@ from jobs import CONF, KEEP_OLD_DISK, VERIFY, JobsTest
 from simulated_machines import on
 from timing import real_timeouts
 
+# A job holds this lock while it changes the service. A test takes the lock to keep a job from getting so far.
+SERVICE_LOCK = "/run/larder-command.lock"
+
 
 class Basics(JobsTest):
     def test_disks_and_a_machine_come_and_go(self):
@@ -41,21 +44,28 @@ class Basics(JobsTest):
                 mv /mnt/a /mnt/old
                 says 'Done: /mnt/a is up.*{KEEP_OLD_DISK}' larder disk replace --allow-shared /mnt/a
 
-                # A token needs --listen. The word Welcome stands for a login banner.
+                # Another machine can join only if the store listens on the network.
                 refuses 'only on loopback.*https.*access key.*9000 for S3.*--listen' larder token
+
+                # The word Welcome stands for a login banner, which `larder join` must skip.
                 (echo Welcome; larder token --listen 0.0.0.0) >$TOP/token
                 grep 'larder token | larder join' $TOP/clone/store1-larder-server.log"""),
+
+            # A second machine joins with that token, and enables its service.
             self.new_machine("store2", disks=0),
             on("store2", """
                 says '3080 for the console.*whole store.*as the volume store2:3001' \
                     larder join /var/lib/larder/store <$TOP/token
                 test -e /etc/larder-server.enabled
                 larder repair --wait"""),
+
             on("store1", f"""
-                # After the removal, server.conf differs by only two settings.
+                # Without /mnt/a, the store has two disks, and can no longer keep three replicas.
                 refuses "add '--replicas 2'" larder disk remove /mnt/a
                 says 'is store1.*You may erase that directory on store1' \\
                     larder disk remove --replicas 2 /mnt/a
+
+                # server.conf has gained only two settings since the start.
                 printf 'listen = 0.0.0.0\\nreplicas = 2\\n' | cat before - | diff - {CONF}
                 {VERIFY}"""))
 
@@ -85,16 +95,16 @@ class Basics(JobsTest):
 
                 # Delete an object, and put its file back on the disk.
                 larder put forgotten $TOP/objects/9
-                cd /mnt/disk2/larder
-                file=$(find volume -name $(printf /forgotten | base64))
-                cp -a $file ~/file
+                volume=/mnt/disk2/larder/volume
+                file=$(find $volume -name $(printf /forgotten | base64))
+                cp -a $file ~/saved-file
                 larder rm forgotten
                 await "test ! -e $file"
                 larder repair --wait
                 install -d -o larder $(dirname $file)
-                cp -a ~/file $file
-                cd
+                cp -a ~/saved-file $file
 
+                # The removal does not call the disk erasable, and `larder verify` names the file.
                 says '{KEEP_OLD_DISK}' larder disk remove --replicas 1 --yes /mnt/disk2
                 expect 1 'unknown +/forgotten' larder verify --old-disk /mnt/disk2/larder"""))
 
@@ -113,8 +123,8 @@ class Basics(JobsTest):
                 larder disk add /mnt/disk1/larder
                 larder repair --wait
                 export RCLONE_CONFIG_STORE_{{TYPE=s3,PROVIDER=Other,ENDPOINT=http://127.0.0.1:9000}}
-                follow='larder follow --once -m 127.0.0.1:3000 store:objects ./copy'
-                $follow
+                update_copy() {{ larder follow --once -m 127.0.0.1:3000 store:objects ./copy; }}
+                update_copy
                 says 'moves its index.*You may erase' larder disk remove --replicas 1 /var/lib/larder/store
                 rm -r /var/lib/larder/store
                 systemctl restart larder-server
@@ -124,10 +134,10 @@ class Basics(JobsTest):
                 echo new | tee $TOP/objects/1 | larder put objects/1
                 larder rm objects/2
                 rm $TOP/objects/2
-                $follow
+                update_copy
                 diff -r copy $TOP/objects
 
-                # The new disk is now the only one.
+                # The new disk is now the only one, so it cannot be replaced either.
                 systemctl stop larder-server
                 plug new /mnt/disk1
                 refuses 'mount the old disk again' larder disk replace /mnt/disk1/larder"""))
@@ -155,9 +165,11 @@ class Mistakes(JobsTest):
                 refuses 'inside the other' larder disk add --allow-shared /mnt/disk2/larder/more
                 refuses 'ReadWritePaths=-/data' larder disk add /data/larder
                 refuses 'is a device' larder disk add /dev/null
+                refuses 'with spaces' larder disk add /mnt/disk3/a,/mnt/disk3/b
+
+                # The user names a disk by its volume's address, and then declines the removal.
                 refuses 'on /mnt/disk1/larder.*moves its index' \\
                     answers n 'larder disk remove --replicas 1 127.0.0.1:3001'
-                refuses 'with spaces' larder disk add /mnt/disk3/a,/mnt/disk3/b
 
                 # The service's user has planted a link.
                 runuser -u larder -- ln -s /mnt/disk3/private /var/lib/larder/planted
@@ -179,20 +191,26 @@ class Mistakes(JobsTest):
                 harmless 0 'port, 3003.*--dry-run' larder disk add --dry-run /mnt/disk3/larder/
                 harmless 0 'will move.*--dry-run' larder disk remove --dry-run --replicas 1 /mnt/disk2
 
-                # server.conf lacks a disk, or has a bad setting.
+                # server.conf lacks one of the store's disks.
                 sed -i 's|,/mnt/disk2/larder||' {CONF}
-                for job in 'disk add /mnt/disk3/larder' 'disk replace /mnt/disk2' 'token --listen 0.0.0.0'; do
-                    refuses "Add the line 'dir = /mnt/disk2/larder'" larder $job
-                done
+                advice="Add the line 'dir = /mnt/disk2/larder'"
+                refuses "$advice" larder disk add /mnt/disk3/larder
+                refuses "$advice" larder disk replace /mnt/disk2
+                refuses "$advice" larder token --listen 0.0.0.0
                 echo 'dir = /mnt/disk2/larder' >>{CONF}
+
+                # server.conf puts the secrets into a temporary directory.
                 echo 'secrets-dir = /var/tmp/secrets' >>{CONF}
                 refuses 'systemd would delete it' larder disk add /mnt/disk3/larder
-                sed -i '$d' {CONF}
+                sed -i '/^secrets-dir = /d' {CONF}
+
+                # server.conf has a misspelled setting.
                 echo 'replica = 2' >>{CONF}
                 refuses 'unknown option' larder disk add /mnt/disk3/larder
+                sed -i '/^replica = 2/d' {CONF}
 
-                # The new volume's port is taken, so the change is undone.
-                sed -i '$s/.*/console = 3003/' {CONF}
+                # The console has the port that the new volume needs, so the change is undone.
+                echo 'console = 3003' >>{CONF}
                 cp {CONF} before
                 expect 1 'would use port 3003.*undone' larder disk add /mnt/disk3/larder
                 cmp before {CONF}
@@ -220,9 +238,13 @@ class Mistakes(JobsTest):
 
                 # While disk 2 is not refilled, replacing another disk would lose objects.
                 killed 'before start' larder disk replace /mnt/disk2/larder
+
+                # That applies to disk 1, while the service is stopped.
                 plug early /mnt/disk1
                 refuses 'may be lost.*--allow-loss' larder disk replace /mnt/disk1/larder
                 plug store1-disk1 /mnt/disk1
+
+                # It also applies to disk 3, while the service runs.
                 plug early /mnt/disk3
                 systemctl start larder-server
                 refuses 'would be lost.*--allow-loss' larder disk replace /mnt/disk3/larder
@@ -240,10 +262,12 @@ class Mistakes(JobsTest):
             self.new_store("store1", disks=2, settings=["replicas=1"]),
             on("store1", f"""
                 fill
+
+                # With one replica, every disk has objects that no other disk has.
                 plug new /mnt/disk1
                 refuses 'objects would be lost' larder disk replace /mnt/disk1
 
-                # The user accepts the loss of disk 2.
+                # Disk 1 returns, and the user accepts the loss of disk 2.
                 plug store1-disk1 /mnt/disk1
                 systemctl restart larder-server
                 plug new /mnt/disk2
@@ -256,7 +280,7 @@ class Mistakes(JobsTest):
                 says Done larder disk replace /mnt/disk2
                 {VERIFY}"""))
 
-    def test_two_disks_are_dead(self):
+    def test_a_store_with_three_replicas_recovers_from_two_dead_disks(self):
         self.run_isolated(
             self.new_store("store1", disks=4),
             on("store1", f"""
@@ -289,20 +313,21 @@ class Mistakes(JobsTest):
             on("store1", f"""
                 fill
 
-                # The other two disks are full.
+                # The other two disks are full. fallocate fails, but only after it has taken all free space.
                 for i in 1 2; do fallocate -l 512M /mnt/disk$i/ballast || true; done
                 await '[ $(larder status | grep -c ":300[12] *full") = 2 ]'
                 refuses 'must move.*free' larder disk remove /mnt/disk3
-
-                # An unfinished removal of a dead disk blocks the replacement of another.
                 rm /mnt/disk?/ballast
                 systemctl restart larder-server
+
+                # An unfinished removal of a dead disk blocks the replacement of another.
                 umount --lazy /mnt/disk3
                 killed 'Waiting until every' larder disk remove /mnt/disk3
                 systemctl stop larder-server
                 plug early /mnt/disk1
                 refuses 'may be lost' larder disk replace /mnt/disk1
 
+                # With disk 1 back, the removal finishes.
                 plug store1-disk1 /mnt/disk1
                 says Done larder disk remove /mnt/disk3
                 {VERIFY}"""))
@@ -317,9 +342,12 @@ class Interruptions(JobsTest):
             on("store1", f"""
                 fill
                 plug new /mnt/disk2
+
+                # The job has just stopped the service when the signals arrive.
                 signalled 'after stop' larder disk replace /mnt/disk2
                 is_running larder-server
                 intact
+
                 says 'continued.*Done' larder disk replace /mnt/disk2
                 {VERIFY}"""))
 
@@ -331,10 +359,10 @@ class Interruptions(JobsTest):
             on("store1", f"""
                 fill
                 plug new /mnt/disk2
-                touch said
+                touch job.log
 
                 # Pause the job's repair as soon as it starts.
-                larder disk replace /mnt/disk2 2>said &
+                larder disk replace /mnt/disk2 2>job.log &
                 job=$!
                 repair=$(until pgrep -P $job -f 'repair --wait'; do sleep 0.02; done)
                 kill -STOP $repair
@@ -344,15 +372,15 @@ class Interruptions(JobsTest):
                 kill -STOP $volume
                 await 'grep ":3003 *down" <(larder status)'
                 kill -CONT $repair
-                await 'grep under-replicated said'
+                await 'grep under-replicated job.log'
                 kill -CONT $volume
 
+                # The job has reported the pause, and still succeeds.
                 wait $job
-                grep 'has paused' said
+                grep 'has paused' job.log
                 {VERIFY}"""))
 
-    def test_a_removal_is_called_off(self):
-        """The test takes the service's lock, so that the job cannot get past its drain."""
+    def test_the_advice_of_an_interrupted_removal_brings_the_disk_back(self):
         self.run_isolated(
             self.new_store("store1", disks=2, settings=["replicas=1"]),
             on("store1", f"""
@@ -360,62 +388,68 @@ class Interruptions(JobsTest):
                 larder drain --no-wait /mnt/disk2/larder
 
                 # Interrupt the removal during its drain.
-                touch said
-                larder disk remove /mnt/disk2 2>said &
+                touch job.log
+                larder disk remove /mnt/disk2 2>job.log &
                 job=$!
-                await 'grep Checking said'
-                flock /run/larder-command.lock bash -c "await 'grep Moving said'; kill -INT $job"
+                await 'grep Checking job.log'
+                flock {SERVICE_LOCK} bash -c "await 'grep Moving job.log'; kill -INT $job"
                 wait $job || true
 
-                # The advice that it has printed brings the disk back.
-                advice=$(grep -o 'larder drain --stop [0-9.:]*' said)
+                # The disk cannot be added again until the advised command has stopped the drain.
+                advice=$(grep -o 'larder drain --stop [0-9.:]*' job.log)
                 refuses "being drained.*$advice" larder disk add /mnt/disk2
                 $advice
                 says 'Done: /mnt/disk2/larder is up' larder disk add /mnt/disk2
                 {VERIFY}"""))
 
-    def test_fewer_replicas_are_called_off(self):
-        """The test takes the service's lock, so that the job cannot get past its drain."""
+    def test_the_advice_of_an_interrupted_removal_restores_the_number_of_replicas(self):
         self.run_isolated(
             self.new_store("store1", disks=2),
             on("store1", f"""
                 fill
 
                 # Interrupt the removal during its drain.
-                touch said
-                larder disk remove --replicas 1 /mnt/disk2 2>said &
+                touch job.log
+                larder disk remove --replicas 1 /mnt/disk2 2>job.log &
                 job=$!
-                await 'grep Checking said'
-                flock /run/larder-command.lock bash -c "await 'larder status | grep draining'; kill -INT $job"
+                await 'grep Checking job.log'
+                flock {SERVICE_LOCK} bash -c "await 'larder status | grep draining'; kill -INT $job"
                 wait $job || true
 
-                # Follow the advice that it has printed.
-                $(grep -o 'larder drain --stop [0-9.:]*' said)
-                sed -i "s/^replicas.*/$(grep -o 'replicas = auto' said)/" {CONF}
-                $(grep -o 'systemctl restart larder-server' said)
+                # Its advice has three steps: stop the drain, restore the setting, and restart the service.
+                stop_drain=$(grep -o 'larder drain --stop [0-9.:]*' job.log)
+                setting=$(grep -o 'replicas = auto' job.log)
+                restart=$(grep -o 'systemctl restart larder-server' job.log)
+                $stop_drain
+                sed -i "s/^replicas.*/$setting/" {CONF}
+                $restart
+
                 await 'larder repair --wait && larder status | grep "survives: any one"'
                 {VERIFY}"""))
 
-    def test_jobs_that_release_1_5_0_left_unfinished(self):
+    def test_jobs_that_release_1_5_0_left_unfinished_are_continued(self):
+        """That release noted an unfinished job in a comment in server.conf."""
         comment = "# Unfinished, so run it again: larder disk"
         self.run_isolated(
             self.new_store("store1", disks=3, settings=["replicas=2"]),
             on("store1", f"""
                 fill
 
-                # That release noted an unfinished job in server.conf: first a replacement.
+                # A replacement is unfinished.
                 echo '{comment} replace /mnt/disk2/larder' >>{CONF}
                 says 'continued.*Done' larder disk replace /mnt/disk2/larder
 
-                # Then a removal.
+                # A removal is unfinished. It has drained the disk, and has changed server.conf.
                 larder drain --wait /mnt/disk3/larder
                 sed -i 's|,/mnt/disk3/larder||' {CONF}
-                cp {CONF} after
+                cp {CONF} expected.conf
                 echo 'forget = /mnt/disk3/larder' >>{CONF}
                 echo '{comment} remove /mnt/disk3/larder' >>{CONF}
                 systemctl restart larder-server
                 says 'continued.*Done' larder disk remove /mnt/disk3/larder
-                cmp after {CONF}
+
+                # The job has removed its comments and the line `forget`.
+                cmp expected.conf {CONF}
                 expect 1 '' grep Unfinished {CONF}
                 {VERIFY}"""))
 
@@ -429,46 +463,83 @@ class Kills(JobsTest):
             on("store1", f"""
                 fill
                 cp {CONF} before
+                disk=/mnt/disk3/larder
 
-                # The service restarts between the kill and the second attempt.
-                for point in 'before restart' 'after restart' 'Moving the' 'Waiting until every'; do
-                    plug "$point" /mnt/disk3
-                    [[ $point != *restart ]] || killed "$point" larder disk add /mnt/disk3/larder
-                    [[ $point != *restart ]] || systemctl restart larder-server
-                    says Done larder disk add /mnt/disk3/larder
+                # Moves objects to the added disk, kills its removal at the point $1, and finishes that job.
+                kill_and_finish_removal() {{
                     larder rebalance
-                    killed "$point" larder disk remove /mnt/disk3/larder
+                    killed "$1" larder disk remove $disk
                     systemctl restart larder-server
                     intact
-                    says 'Done: /mnt/disk3/larder is removed' larder disk remove /mnt/disk3/larder
+                    says "Done: $disk is removed" larder disk remove $disk
                     cmp before {CONF}
+                }}
+
+                # Both jobs are killed around their restart. The service restarts before the second attempt.
+                for point in 'before restart' 'after restart'; do
+                    plug "new disk for $point" /mnt/disk3
+                    killed "$point" larder disk add $disk
+                    systemctl restart larder-server
+                    says Done larder disk add $disk
+                    kill_and_finish_removal "$point"
                 done
 
-                # The second attempt follows without a restart.
-                plug last /mnt/disk3
-                for verb in add remove; do
-                    killed 'before restart' larder disk $verb /mnt/disk3/larder
-                    [ $verb = add ] || refuses 'being removed' larder disk add /mnt/disk3/larder
-                    says Done larder disk $verb /mnt/disk3/larder
+                # A removal is also killed at two of its messages.
+                for point in 'Moving the' 'Waiting until every'; do
+                    plug "new disk for $point" /mnt/disk3
+                    says Done larder disk add $disk
+                    kill_and_finish_removal "$point"
                 done
+
+                # The second attempt to add the disk follows without a restart.
+                plug last /mnt/disk3
+                killed 'before restart' larder disk add $disk
+                says Done larder disk add $disk
+
+                # So does the second attempt to remove it. Meanwhile, the disk cannot be added.
+                killed 'before restart' larder disk remove $disk
+                refuses 'being removed' larder disk add $disk
+                says Done larder disk remove $disk
+
                 cmp before {CONF}
                 {VERIFY}"""))
 
-    def test_replacing(self):
+    def test_a_killed_replacement_is_finished(self):
         self.run_isolated(
             self.new_store("store1", disks=2),
             on("store1", f"""
                 fill
                 cp {CONF} before
-                for point in 'before stop' 'after stop' 'before start' 'after start' 'Waiting until every'; do
-                    for disk in 2 1; do
-                        plug "$disk $point" /mnt/disk$disk
-                        killed "$point" larder disk replace /mnt/disk$disk/larder
 
-                        # Disk 1 has the index, so the service cannot start before that disk is set up.
-                        [[ "$disk $point" = 1*stop ]] || {{ systemctl restart larder-server; intact; }}
-                        says Done larder disk replace /mnt/disk$disk/larder
+                # Puts a new disk at /mnt/$1, and kills its replacement at the point $2.
+                kill_replacement() {{
+                    plug "new $1 for $2" /mnt/$1
+                    killed "$2" larder disk replace /mnt/$1/larder
+                }}
+                restart_and_check() {{
+                    systemctl restart larder-server
+                    intact
+                }}
+
+                # At these points, the job has not yet set up the new disk.
+                for point in 'before stop' 'after stop'; do
+                    kill_replacement disk2 "$point"
+                    restart_and_check
+                    says Done larder disk replace /mnt/disk2/larder
+
+                    # Disk 1 has the index, so the service cannot start before that disk is set up.
+                    kill_replacement disk1 "$point"
+                    says Done larder disk replace /mnt/disk1/larder
+                done
+
+                # At these points, the new disk is set up.
+                for point in 'before start' 'after start' 'Waiting until every'; do
+                    for disk in disk2 disk1; do
+                        kill_replacement $disk "$point"
+                        restart_and_check
+                        says Done larder disk replace /mnt/$disk/larder
                     done
                 done
+
                 cmp before {CONF}
                 {VERIFY}"""))

@@ -18,42 +18,68 @@ from simulated_machines import on
 
 DIRS = "/mnt/disk1/larder /mnt/disk2/larder"
 READY = "'Done: the store is ready'"
-# This fails unless the S3 endpoint is on this port, and accepts the user with the root password.
-SIGN_IN = ("curl -fsS --cacert /mnt/disk1/larder/security/ca.pem "
-           '-u "{user}:$(cat /etc/larder/root-password)" https://store1:{port}/')
+JOIN = f"ssh store1 larder token | larder join {DIRS}"
+
+
+def sign_in(*, user, port):
+    """Returns a command that fails unless S3 is on this port, and accepts the user with the root password."""
+    return ("curl -fsS --cacert /mnt/disk1/larder/security/ca.pem "
+            f'-u "{user}:$(cat /etc/larder/root-password)" https://store1:{port}/')
 
 
 class Init(JobsTest):
-    def test_it_refuses_before_it_changes_anything(self):
+    def test_wrong_arguments_and_a_dry_run_change_nothing(self):
         self.run_isolated(
             self.new_machine("store1", disks=2),
             on("store1", f"""
+                # The machine has no store yet.
                 refuses 'larder init DIR' larder status
                 harmless 0 'created on 2 disks.*--dry-run' larder init --dry-run {DIRS}
+
+                # Each directory needs its own disk, and no disk is mounted at /mnt/disk3.
                 refuses 'on the root file system' larder init /mnt/disk1/larder /mnt/disk3/larder
                 refuses 'same file system' larder init /mnt/disk1/a /mnt/disk1/b
+
+                # An invalid option has the exit status 2.
                 harmless 2 'without a scheme' larder init --advertise https://store1:9000 {DIRS}
-                harmless 2 'root-user is not valid' larder init --root-user 'a b' {DIRS}
+                harmless 2 'root-user is not valid' larder init --root-user 'a b' {DIRS}"""))
 
-                # An existing password file must be private.
+    def test_an_existing_password_file_must_be_private(self):
+        self.run_isolated(
+            self.new_machine("store1", disks=2),
+            on("store1", f"""
                 install -m 644 /dev/stdin /etc/larder/root-password <<<'my own password'
-                refuses 'every user of this machine can read' larder init {DIRS}
-                chgrp larder /etc/larder/root-password
-                chmod 640 /etc/larder/root-password
+                refuses 'every user of this machine can read' larder init {DIRS}"""))
 
-                # server.conf contradicts the command.
+    def test_it_refuses_a_server_conf_that_contradicts_the_command(self):
+        self.run_isolated(
+            self.new_machine("store1", disks=2),
+            on("store1", f"""
+                install -g larder -m 640 /dev/stdin /etc/larder/root-password <<<'my own password'
                 cp {CONF} ~/conf
+
                 echo 'dir = /mnt/disk2/mine' >>{CONF}
                 refuses 'lists other directories' larder init {DIRS}
-                cat ~/conf - >{CONF} <<<'machines = store1,store2,store3'
-                refuses "has the line 'machines'" larder init {DIRS}
-                cat ~/conf - >{CONF} <<<'advertise = other'
-                refuses "another value for 'advertise'" larder init --advertise store1 {DIRS}
+                cp ~/conf {CONF}
 
-                # The start fails because two ports collide, so the command undoes its changes.
-                cat ~/conf - >{CONF} <<<'s3 = 3000'
+                echo 'machines = store1,store2,store3' >>{CONF}
+                refuses "has the line 'machines'" larder init {DIRS}
+                cp ~/conf {CONF}
+
+                echo 'advertise = other' >>{CONF}
+                refuses "another value for 'advertise'" larder init --advertise store1 {DIRS}"""))
+
+    def test_a_failed_start_is_undone_and_keeps_an_existing_password_file(self):
+        self.run_isolated(
+            self.new_machine("store1", disks=2),
+            on("store1", f"""
+                install -g larder -m 640 /dev/stdin /etc/larder/root-password <<<'my own password'
+
+                # The master needs port 3000, so the start fails.
+                echo 's3 = 3000' >>{CONF}
                 cp {CONF} ~/conf
                 expect 1 'was undone.*was not created' larder init {DIRS}
+
                 cmp {CONF} ~/conf
                 says 'my own password' cat /etc/larder/root-password"""))
 
@@ -65,6 +91,8 @@ class Init(JobsTest):
                 cp {CONF} ~/conf
                 says {READY} larder init {DIRS}
                 fill
+
+                # The same command may be repeated, but not with other directories or options.
                 harmless 0 'already have the store.*Done' larder init {DIRS}
                 refuses 'already has a store.*larder disk add' larder init /mnt/disk1/larder
                 refuses 'already has a store' larder init --secrets-on-system-disk {DIRS}
@@ -81,59 +109,81 @@ class Init(JobsTest):
                 rm /var/lib/larder/has-store
                 refuses 'already has a store.*Reinstall the system' larder init {DIRS}
 
-                sed -i 's|^dir = .*|dir = {DIRS.replace(" ", ",")}\\nlisten = 0.0.0.0|' {CONF}
+                # With its settings back, the machine has its objects and its root password.
+                sed -i 's|^dir = .*|dir = /mnt/disk1/larder,/mnt/disk2/larder|' {CONF}
+                echo 'listen = 0.0.0.0' >>{CONF}
                 systemctl start larder-server
                 intact
-                {SIGN_IN.format(user="owner", port=9000)}"""))
+                {sign_in(user="owner", port=9000)}"""))
 
     def test_it_keeps_settings_and_finishes_after_each_kill(self):
         init = f"larder init --root-user ann --secrets-on-system-disk {DIRS}"
         self.run_isolated(
             self.new_machine("store1", disks=2),
             on("store1", f"""
+                # A setting can be saved before the machine has a store.
                 says 'Saved in' larder config set s3 9100
                 test ! -e /var/lib/larder/store
 
-                for point in 'before enable' 'before start' 'after start'; do
-                    killed "$point" {init}
-                    test -e ~/password || cp /etc/larder/root-password ~/password
-                done
+                # The first run creates the root password. The fourth run finishes the job.
+                killed 'before enable' {init}
+                cp /etc/larder/root-password ~/first-password
+                killed 'before start' {init}
+                killed 'after start' {init}
                 says 'https://store1:9100.*ann, whose password.*only in /var/lib/larder/secrets' {init}
 
-                cmp /etc/larder/root-password ~/password
+                # The password is still that of the first run, and only root and the service can read it.
+                cmp /etc/larder/root-password ~/first-password
                 says '^root:larder 640$' stat -c '%U:%G %a' /etc/larder/root-password
+
+                # The service is enabled, the data disks have no secrets, and S3 has the saved port.
                 test -e /etc/larder-server.enabled
                 says '^$' find /mnt -name secret -o -name token -o -name credentials
-                {SIGN_IN.format(user="ann", port=9100)}"""))
+                {sign_in(user="ann", port=9100)}"""))
 
 
 class ConfigSet(JobsTest):
     def filled_store(self):
+        """Returns a script that creates a store with two disks and two replicas, and with S3 on port 9000."""
         return self.new_machine("store1", disks=2) + on("store1", f"larder init {DIRS}; fill")
 
-    def test_it_refuses_mistakes_and_asks_before_harm(self):
+    def test_a_mistake_changes_nothing(self):
         self.run_isolated(
             self.filled_store(),
             on("store1", """
+                # The name is unknown, or has too many or too few values.
                 harmless 2 "no setting 'colour'" larder config set colour red
                 harmless 2 'Separate the items' larder config set name a.example b.example c.example
                 harmless 2 'config set relay on' larder config set relay
+
+                # The value is invalid. A newline would add another setting to server.conf.
                 harmless 2 'scrub-days' larder config set scrub-days soon
                 harmless 2 'neither a number' larder config set replicas many
                 harmless 2 'must be one line' larder config set zone $'a\\nallow-loss'
+
+                # These settings have their own commands.
                 harmless 2 'larder disk add' larder config set dir /mnt/disk1/larder
                 harmless 2 'larder take-over' larder config set sole-master on
+
+                # This machine lacks the file, or a third disk.
                 refuses 'cannot read /root/cert.pem' larder config set tls-cert cert.pem
                 refuses 'requires 3 disks' larder config set replicas 3
+                intact"""))
 
+    def test_fewer_replicas_need_a_confirmation(self):
+        self.run_isolated(
+            self.filled_store(),
+            on("store1", """
                 refuses 'will delete replicas.*add --yes' larder config set replicas 1
                 refuses 'add --yes' answers n 'larder config set replicas 1'
                 harmless 0 'from 2 .auto. to 1.*--dry-run' larder config set --dry-run replicas 1
                 says 'Done: replicas is 1' answers y 'larder config set replicas 1'
+
+                # More replicas need none.
                 says 'Done: replicas is 2 .auto.' larder config set replicas auto
                 intact"""))
 
-    def test_it_undoes_a_failure_and_finishes_after_a_kill(self):
+    def test_a_setting_that_prevents_the_restart_is_undone_if_possible(self):
         self.run_isolated(
             self.filled_store(),
             on("store1", f"""
@@ -143,32 +193,48 @@ class ConfigSet(JobsTest):
                 cmp {CONF} ~/conf
                 intact
 
-                # After a kill, the former value is unknown.
+                # After a kill, the former value is unknown, so the user must set it again.
                 killed 'before restart' larder config set s3 3000
                 expect 1 'cannot be undone' larder config set s3 3000
                 larder config set s3 9000
                 systemctl start larder-server
+                {sign_in(user="owner", port=9000)}"""))
 
-                # Other spellings are accepted, and a second run finishes the change.
+    def test_a_second_run_finishes_a_killed_change(self):
+        self.run_isolated(
+            self.filled_store(),
+            on("store1", f"""
+                # The command also accepts capitals, underscores and equals signs.
                 killed 'before restart' larder config set S3=9100 access_log = all
                 says 'Restarting.*s3 is 9100.*access-log is all' larder config set S3=9100 access_log = all
+
+                # A third run has nothing to do.
                 harmless 0 'Done: s3 is 9100' larder config set s3 9100
-                {SIGN_IN.format(user="owner", port=9100)}
+                {sign_in(user="owner", port=9100)}"""))
 
+    def test_a_list_and_a_switch_are_set_and_cleared(self):
+        self.run_isolated(
+            self.filled_store(),
+            on("store1", """
                 says 'name is a.example,b.example' larder config set name 'a.example, b.example' relay yes
-                says 'name is none.*relay is off' larder config set name '' relay off
+                says 'name is none.*relay is off' larder config set name '' relay off"""))
 
-                # A stopped service stays stopped.
+    def test_a_stopped_service_stays_stopped(self):
+        self.run_isolated(
+            self.filled_store(),
+            on("store1", f"""
                 systemctl stop larder-server
                 says 'applies when you run .systemctl start' larder config set s3 9200
                 says inactive systemctl show --value -p ActiveState larder-server
+
                 systemctl start larder-server
-                {SIGN_IN.format(user="owner", port=9200)}"""))
+                {sign_in(user="owner", port=9200)}"""))
 
     def test_it_drops_a_certificate_that_a_failed_start_has_remembered(self):
         self.run_isolated(
             self.filled_store(),
             on("store1", f"""
+                # The TLS key does not belong to the certificate, so the service cannot start with them.
                 openssl req -x509 -newkey ed25519 -nodes -keyout key.pem -out cert.pem \\
                     -subj /CN=store1 -addext subjectAltName=DNS:store1
                 openssl genpkey -algorithm ed25519 -out other-key.pem
@@ -177,37 +243,48 @@ class ConfigSet(JobsTest):
 
                 expect 1 'was undone.*former settings' \\
                     larder config set tls-cert /etc/larder/cert.pem tls-key /etc/larder/other-key.pem
+
+                # The store serves with a certificate of its own CA again.
                 cmp {CONF} ~/conf
                 intact
-                {SIGN_IN.format(user="owner", port=9000)}"""))
+                {sign_in(user="owner", port=9000)}"""))
 
-    def test_three_machines(self):
-        """The command says which machines a setting affects, and refuses what this one cannot change."""
-        join = f"ssh store1 larder token | larder join {DIRS}"
+    def test_it_says_which_machines_a_setting_affects(self):
         self.run_isolated(
             self.filled_store(),
             self.new_machine("store2", disks=2),
             self.new_machine("store3", disks=2),
+
+            # In a store of two machines, only the first has a master.
             on("store2", f"""
-                {join}
+                {JOIN}
                 refuses 'this machine has no master' larder config set cors https://app.example"""),
+
+            # With a third machine, each has a master.
             on("store3", f"""
-                says {HAS_FAILOVER} eval '{join}'
+                says {HAS_FAILOVER} eval '{JOIN}'
                 refuses 'other machines depend' larder config set advertise other
                 says 'applies only to this machine' larder config set scrub-days 7
                 says 'other machines adopt it' larder config set cors https://app.example"""),
-            on("store1", "await 'larder config cors | grep app.example'; await intact"))
+            on("store1", """
+                await 'larder config cors | grep app.example'
+                await intact"""))
 
     def test_failover_is_turned_off_and_on_without_a_line_in_server_conf(self):
-        join = f"ssh store1 larder token | larder join {DIRS}"
         self.run_isolated(
             self.filled_store(),
-            *(self.new_machine(host, disks=2) + on(host, join) for host in ("store2", "store3")),
+            self.new_machine("store2", disks=2),
+            on("store2", JOIN),
+            self.new_machine("store3", disks=2),
+            on("store3", JOIN),
             on("store2", f"""
                 cp {CONF} ~/conf
+
+                # Turning failover off needs a confirmation, and a second run finishes it after a kill.
                 refuses 'Only one machine will serve' larder config set failover off
                 killed 'after stop' larder config set --yes failover off
                 says 'failover is off.*Failover is turned off' larder config set --yes failover off
+
                 says {HAS_FAILOVER} larder config set failover on
                 cmp {CONF} ~/conf
                 intact"""))

@@ -19,13 +19,19 @@ KINDS = "python3 $TOP/support/kinds_on_machine.py"
 
 
 class DiskJobs(JobsTest):
-    def test_add_replace_and_remove(self):
-        """The first disk has the index, which a removal moves, and a replacement rebuilds."""
-        # A machine's own /root may hide the repository.
+    def copy_test_modules(self):
+        """Copies kinds_on_machine.py and its imports to $TOP/support.
+
+        The machines cannot use the repository, because a machine's own /root may hide it.
+        """
         support = shutil.copytree(SUPPORT, self.home / "support")
-        for module in *pathlib.Path(HERE).glob("*.py"), *pathlib.Path(ROOT, "tests/support").glob("*.py"):
-            shutil.copy(module, support)
+        for folder in pathlib.Path(HERE), pathlib.Path(ROOT, "tests/support"):
+            for module in folder.glob("*.py"):
+                shutil.copy(module, support)
         shutil.copy(pathlib.Path(__file__).with_name("kinds_on_machine.py"), support)
+
+    def test_every_kind_survives_adding_replacing_and_removing_disks(self):
+        self.copy_test_modules()
 
         self.run_isolated(
             self.new_store("store1", disks=3, settings=["replicas=2", "erasure=2+1"]),
@@ -33,19 +39,23 @@ class DiskJobs(JobsTest):
                 {KINDS} fill
                 larder rebalance
 
+                # Add a fourth disk.
                 plug added /mnt/disk4
                 larder disk add /mnt/disk4/larder
                 {KINDS} check
 
+                # Replace a disk that has only objects.
                 plug second /mnt/disk2
                 larder disk replace /mnt/disk2/larder
                 {KINDS} check
 
+                # Remove disk 1. Its index moves to disk 2.
                 says 'You may erase' larder disk remove /mnt/disk1/larder
                 rm -r /mnt/disk1/larder
                 {KINDS} check
 
-                plug first /mnt/disk2
+                # Replace disk 2 again, which now means rebuilding the index.
+                plug third /mnt/disk2
                 says rebuild larder disk replace /mnt/disk2/larder
                 {KINDS} check
                 says 'all is well' larder verify --deep"""))

@@ -2,7 +2,7 @@
 
 The index maps keys to their files, and is a LevelDB on the first disk. A rebuild makes it from the disks, and
 a restore from a backup. After either, the offsite copy withholds deletions, so those tests pass --no-deletion
-to run_night.
+to run_night. With --take-over, a machine makes the index although the other masters cannot agree to that.
 
 on(HOST, ...) runs shell commands on a simulated machine, and the test fails at the first that fails. VERIFY
 checks the objects of `fill`, and runs `larder verify --deep`. The scripts use these functions (see
@@ -24,11 +24,25 @@ from jobs import AWAIT_FAILOVER, CONF, VERIFY, JobsTest
 from simulated_machines import HOSTS, START, STOP, on, runbook
 
 FIRST_DISK = "/mnt/disk1/larder"
-REBUILD, RESTORE = "Rebuild the index from the objects", "Restore the index from a backup"
+# These are headings in the manual.
+REBUILD = "Rebuild the index from the objects"
+RESTORE = "Restore the index from a backup"
+
+# This restarts the machine with an index that LevelDB cannot open. The start may fail.
 CORRUPT_INDEX = f"{STOP}; echo corrupt >{FIRST_DISK}/index/CURRENT; {START} || true"
 # Sets $advice to the last command `larder rebuild` that the service's log quotes.
 READ_ADVICE = """advice=$(journalctl -u larder-server | grep -o "larder rebuild[^']*" | tail -n 1)"""
-SERVING = "'Done: the store is serving'"
+# `larder status` fails if the store has a problem, which must not fail a pipeline.
+STATUS = "{ larder status 2>&1 || true; }"
+SERVING = "'Done: the store is serving'"  # a quoted pattern
+
+
+def move_every_index_aside():
+    """Returns a script that stops all three machines, and gives each index a new and unique name."""
+    commands = f"""
+        {STOP}
+        mv {FIRST_DISK}/index {FIRST_DISK}/corrupt-$(date +%s%N)"""
+    return "".join(on(host, commands) for host in HOSTS)
 
 
 class OneMachine(JobsTest):
@@ -39,12 +53,15 @@ class OneMachine(JobsTest):
                 fill
                 set_up_copy
                 {CORRUPT_INDEX}
+
+                # The log and the status advise a rebuild, which needs a confirmation.
                 {READ_ADVICE}
                 refuses "master is not running.*'larder rebuild'" larder status
                 harmless 0 'Nothing was changed' $advice --dry-run
                 refuses 'add --yes' $advice
                 refuses 'nothing was changed' answers n "$advice"
 
+                # The rebuild keeps the corrupt index under another name.
                 says 'withholds deletions.*larder offsite status.*'{SERVING} answers y "$advice"
                 grep -qx corrupt {FIRST_DISK}/index.old-*/CURRENT
                 {VERIFY}
@@ -73,9 +90,12 @@ class OneMachine(JobsTest):
                 (umask 077; larder backup backup)
                 fill
                 set_up_copy
+
+                # A truncated backup is refused.
                 head -c 100 backup >part
                 refuses 'is incomplete' larder restore --yes part
 
+                # Only root can read the backup, but the restored files belong to the service's user.
                 {CORRUPT_INDEX}
                 says 'keys written after the backup.*'{SERVING} larder restore --yes backup
                 test -z "$(find {FIRST_DISK} ! -user larder)"
@@ -83,14 +103,17 @@ class OneMachine(JobsTest):
                 run_night --no-deletion"""))
 
     def test_the_commands_of_the_manual_replace_a_deleted_index(self):
-        lose = on("store1", f"{STOP}; rm -r {FIRST_DISK}/index")
+        delete_index = on("store1", f"{STOP}; rm -r {FIRST_DISK}/index")
         self.run_isolated(
             self.new_store("store1", disks=1),
-            on("store1", "larder backup backup; fill"),
-            lose,
+            on("store1", "larder backup backup"),
+            on("store1", "fill"),
+
+            delete_index,
             runbook("store1", RESTORE, BACKUP="backup"),
             on("store1", VERIFY),
-            lose,
+
+            delete_index,
             runbook("store1", REBUILD),
             on("store1", VERIFY))
 
@@ -100,6 +123,7 @@ class OneMachine(JobsTest):
             on("store1", f"""
                 fill
                 larder backup backup
+
                 for command in 'rebuild --yes' 'restore --yes backup'; do
                     for point in 'after stop' 'before start' 'after start'; do
                         killed "$point" larder $command
@@ -107,11 +131,13 @@ class OneMachine(JobsTest):
                         intact
                     done
                 done
+
+                # After a hangup or Ctrl-C, the store comes back without another command.
                 signalled 'after stop' larder rebuild --yes
                 await intact
                 {VERIFY}"""))
 
-    def test_a_disk_is_lost_with_the_index(self):
+    def test_a_rebuild_can_forget_a_disk_that_was_lost_with_the_index(self):
         self.run_isolated(
             self.new_store("store1", disks=3),
             on("store1", f"""
@@ -123,26 +149,37 @@ class OneMachine(JobsTest):
                 refuses 'larder rebuild --forget /mnt/disk3/larder' larder rebuild
 
                 says 'The index is rebuilt' larder rebuild --forget /mnt/disk3/larder --allow-loss
-                test -z "$(grep disk3 {CONF})"
+                expect 1 '' grep disk3 {CONF}
                 intact"""))
 
 
 class ThreeMachines(JobsTest):
     def three_machines(self):
-        machines = "".join(self.new_machine(host, disks=2) for host in HOSTS)
-        return (machines + by_hand.prepare(HOSTS) + by_hand.found_cluster()
-                + on("store1", f"{AWAIT_FAILOVER}; fill; set_up_copy; larder backup backup"))
+        """Returns a script that starts and fills a store. store1 has an offsite copy and ~/backup."""
+        return "".join([
+            *(self.new_machine(host, disks=2) for host in HOSTS),
+            by_hand.prepare(HOSTS),
+            by_hand.found_cluster(),
+            on("store1", f"""
+                {AWAIT_FAILOVER}
+                fill
+                set_up_copy
+                larder backup backup""")])
 
     def test_a_machine_fetches_its_index_from_the_others(self):
         self.run_isolated(
             self.three_machines(),
+
+            # The advised rebuild only fetches the index, because the other masters have it.
             on("store2", f"""
                 {CORRUPT_INDEX}
                 {READ_ADVICE}
-                await '{{ larder status 2>&1 || true; }} | grep "master is not running.*larder rebuild"'
+                await '{STATUS} | grep "master is not running.*larder rebuild"'
                 refuses 'Leave out --take-over' larder rebuild --yes --take-over
                 says 'Done: this machine has the current index' answers y "$advice"
                 grep -qx corrupt {FIRST_DISK}/index.old-*/CURRENT"""),
+
+            # A restore does the same, and ignores the backup. So the copy still follows deletions.
             on("store1", f"""
                 says 'needs no backup.*Done' larder restore --yes backup
                 {AWAIT_FAILOVER}
@@ -150,18 +187,14 @@ class ThreeMachines(JobsTest):
                 intact
                 run_night"""))
 
-    def test_every_index_is_lost(self):
-        def lose_all(*running):
-            """Returns a script that stops all machines, takes their indexes away, and starts these."""
-            lose = f"{STOP}; mv {FIRST_DISK}/index {FIRST_DISK}/corrupt-$(date +%s%N)"
-            return ("".join(on(host, lose) for host in HOSTS)
-                    + "".join(on(host, START) for host in running))
-
+    def test_a_takeover_rebuilds_or_restores_the_index_after_every_index_is_lost(self):
         self.run_isolated(
             self.three_machines(),
 
             # A rebuild needs --take-over, and every volume.
-            lose_all("store1", "store2"),
+            move_every_index_aside(),
+            on("store1", START),
+            on("store2", START),
             on("store1", """
                 refuses 'add --take-over.*If every index is corrupt.*rename' larder rebuild --yes
                 refuses 'store3:3001 is not available' larder rebuild --yes --take-over"""),
@@ -174,23 +207,26 @@ class ThreeMachines(JobsTest):
                 run_night --no-deletion"""),
 
             # A backup works too.
-            lose_all(*HOSTS),
+            move_every_index_aside(),
+            *(on(host, START) for host in HOSTS),
             on("store1", f"""
                 says {SERVING} larder restore --yes --take-over backup
                 {AWAIT_FAILOVER}
                 {VERIFY}"""))
 
-    def test_every_index_is_corrupt(self):
+    def test_the_advice_works_if_every_index_is_corrupt_or_missing(self):
         """store2 can open its index, and finds the corruption only when it reads the middle."""
-        machines = "".join(self.new_machine(host, disks=1) for host in HOSTS)
         self.run_isolated(
-            machines,
+            *(self.new_machine(host, disks=1) for host in HOSTS),
             by_hand.prepare(HOSTS),
             by_hand.found_cluster(),
             on("store1", f"""
                 {AWAIT_FAILOVER}
                 fill
-                mkdir many; for i in $(seq 150); do echo $i >many/$(openssl rand -hex 50); done
+
+                # Long random keys make the index large enough to have a middle.
+                mkdir many
+                for i in $(seq 150); do echo $i >many/$(openssl rand -hex 50); done
                 larder sync many many/"""),
 
             # Each machine loses its index in another way.
@@ -200,21 +236,25 @@ class ThreeMachines(JobsTest):
                 {STOP}
                 {START}
                 {STOP}
-                table=$(ls -S {FIRST_DISK}/index/*.ldb | head -n 1)
-                printf corrupt | dd of=$table bs=1 seek=$(($(stat -c %s $table) / 2)) conv=notrunc
+                largest_table=$(ls -S {FIRST_DISK}/index/*.ldb | head -n 1)
+                middle=$(($(stat -c %s $largest_table) / 2))
+                printf corrupt | dd of=$largest_table bs=1 seek=$middle conv=notrunc
                 {START}"""),
             on("store1", f"""
                 {STOP}
                 mv {FIRST_DISK}/index {FIRST_DISK}/first
                 {START}
+
+                # store1 has no index, and store2 cannot supply one.
                 await '{{ larder rebuild --yes 2>&1 || true; }} | grep "store2:3000.*found corruption"'
                 refuses 'If every index is corrupt.*rename' larder rebuild --yes --take-over"""),
             on("store2", "expect 1 'the index has corrupt records' larder status"),
 
             # As advised, rename every index, and rebuild.
-            *(on(host, f"{STOP}; mv {FIRST_DISK}/index {FIRST_DISK}/corrupt") for host in HOSTS),
+            move_every_index_aside(),
             *(on(host, START) for host in HOSTS),
-            on("store1", f"says {SERVING} larder rebuild --yes --take-over; intact"))
+            on("store1", f"says {SERVING} larder rebuild --yes --take-over"),
+            on("store1", "intact"))
 
     def test_a_separate_store_stays_out_of_the_index(self):
         self.run_isolated(

@@ -23,40 +23,50 @@ from jobs import CONF, HAS_FAILOVER, VERIFY, JobsTest
 from simulated_machines import START, STOP, on
 from timing import real_timeouts
 
-DISK1, DISK2 = "/mnt/disk1/larder", "/mnt/disk2/larder"
+DISK1 = "/mnt/disk1/larder"
+DISK2 = "/mnt/disk2/larder"
 JOURNAL = "cat $TOP/clone/$HOSTNAME-larder-server.log"
-# Prints the MD5s of the objects in the volumes with this name.
-DEFINE_FILES = """files() {
-    find /mnt/disk?/larder/$1 -name .larder -prune -o -type f -exec md5sum {} + | cut -c-32 | sort
+# `md5s_in NAME` prints the MD5s of the objects in this machine's volumes with that name, without their paths.
+DEFINE_MD5S_IN = """md5s_in() {
+    find /mnt/disk?/larder/$1 -name .larder -prune -o -type f -exec md5sum {} + | cut -d ' ' -f 1 | sort
 }"""
 
 
 def read_advice(source):
-    """Returns a script that waits for the advice in a command's output, and sets `advice` to it."""
-    words = f"{{ {source} || true; }} | tr -s '\\n ' ' '"
-    search = f"{words} | grep -o 'larder disk replace /[a-z0-9/]*' | sed -n 1p"
-    return f"until advice=$({search}); do sleep 0.2; done"
+    """Returns a script that waits until a command's output advises `larder disk replace DIR`, and sets
+    $advice to the first such advice."""
+    # The advice may be wrapped over several lines, and `larder status` fails while a volume is refused.
+    on_one_line = f"{{ {source} || true; }} | tr -s '\\n ' ' '"
+    first_advice = f"{on_one_line} | grep -o 'larder disk replace /[a-z0-9/]*' | sed -n 1p"
+    return f"until advice=$({first_advice}); do sleep 0.2; done"
 
 
 class Refused(JobsTest):
-    def first_machine(self, *settings):
+    def first_machine(self):
         """Returns a script that starts and fills a store on store1, which other machines can join."""
-        return (self.new_store("store1", disks=1, settings=settings)
-                + on("store1", "fill; larder token --listen 0.0.0.0 >token"))
+        return self.new_store("store1", disks=1) + on("store1", """
+            fill
+            larder token --listen 0.0.0.0 >token""")
 
     def joined_machine(self, host, *dirs):
+        """Returns a script in which a new machine joins the store, with one disk for each directory."""
         return (self.new_machine(host, disks=len(dirs))
                 + on(host, f"ssh store1 larder token | says Done larder join {' '.join(dirs)}"))
 
     def given_up_machine(self):
         """Returns a script in which store2 returns with the only replicas of some objects."""
-        return (self.new_store("store1", disks=1, settings=["replicas=1", "listen=0.0.0.0"])
-                + self.joined_machine("store2", DISK1, DISK2)
-                + on("store2", f"fill; {STOP}")
-                + on("store1", """
-                    larder remove-volume --lost --yes store2
-                    await 'echo short-lived | larder put later'; larder rm later""")
-                + on("store2", START))
+        return "".join([
+            self.new_store("store1", disks=1, settings=["replicas=1", "listen=0.0.0.0"]),
+            self.joined_machine("store2", DISK1, DISK2),
+            on("store2", "fill"),
+            on("store2", STOP),
+
+            # The store gives up store2, and continues to accept writes.
+            on("store1", """
+                larder remove-volume --lost --yes store2
+                await 'echo short-lived | larder put later'
+                larder rm later"""),
+            on("store2", START)])
 
     def test_a_machine_that_was_given_up_returns(self):
         # Both disks log their advice, in any order. The job reports first on the disk that it is given.
@@ -64,15 +74,17 @@ class Refused(JobsTest):
         self.run_isolated(
             self.given_up_machine(),
             on("store2", f"""
-                {DEFINE_FILES}
-                files volume >before
+                {DEFINE_MD5S_IN}
+                md5s_in volume >before
+
+                # The journal and the status advise the same command, which needs a confirmation.
                 {read_advice(journal_of_disk1)}
                 grep "does not use.*'$advice'" <(larder status 2>&1)
                 refuses 'refuses the volumes.*{DISK1}.*{DISK2}.*Nothing will be deleted.*--yes' $advice
                 harmless 0 'will be renamed.*--dry-run' $advice --dry-run
                 ssh store1 larder token | harmless 0 'will be renamed.*--dry-run' larder join --dry-run
 
-                # The new volume needs free space beside the old one.
+                # The new volume needs free space beside the old one. fallocate fails after filling the disk.
                 fallocate -l 512M /mnt/disk2/ballast || true
                 refuses 'new volume in {DISK2} needs up to.*larder recover' $advice --yes
                 rm /mnt/disk2/ballast
@@ -80,35 +92,38 @@ class Refused(JobsTest):
                 # The job recovers the objects, and leaves the old files unchanged.
                 says 'Recovered [0-9]+ objects.*You may erase.*Done: {DISK1} is up.*Done: {DISK2} is up' \\
                     answers y "$advice"
-                files 'volume.old-*' | diff - before
+                md5s_in 'volume.old-*' | diff - before
                 expect 1 '' grep Unfinished {CONF}
                 {VERIFY}
 
+                # While a disk has an old volume, later jobs for that disk mention `larder recover`.
                 refuses 'working disk.*larder recover {DISK1}' $advice
                 says 'larder recover {DISK2}.*Do not erase' larder disk remove --yes {DISK2}"""))
 
     def kill_and_finish(self, command):
-        """Kills the command at several points, and checks that a last run finishes the job.
-
-        The second run finds the volumes renamed, as after a kill just before the setup. A later run cannot
-        read an old volume, and must leave the job unfinished.
-        """
+        """Kills the command at several points, and checks that a last run finishes the job."""
         self.run_isolated(
             self.given_up_machine(),
             on("store2", f"""
-                {DEFINE_FILES}
-                files volume >before
+                {DEFINE_MD5S_IN}
+                md5s_in volume >before
                 ssh store1 larder token >token
-                killed 'after stop' {command}
-                for disk in {DISK1} {DISK2}; do mv $disk/volume $disk/volume.old-1; done
-                for point in 'before start' 'Searching the old disk'; do killed "$point" {command}; done
 
+                # The second run finds the volumes renamed, as after a kill just before the setup.
+                killed 'after stop' {command}
+                mv {DISK1}/volume {DISK1}/volume.old-1
+                mv {DISK2}/volume {DISK2}/volume.old-1
+                killed 'before start' {command}
+                killed 'Searching the old disk' {command}
+
+                # A run that cannot read an old volume must leave the job unfinished.
                 chmod 0 {DISK2}/volume.old-1
                 expect 1 "Permission denied.*'larder recover' did not finish.*Keep the dir" {command}
                 chmod 750 {DISK2}/volume.old-1
 
+                # The last run recovers the objects, and leaves the old files unchanged.
                 says 'You may erase.*Done: {DISK1} is up.*Done: {DISK2} is up' {command}
-                files 'volume.old-*' | diff - before
+                md5s_in 'volume.old-*' | diff - before
                 expect 1 '' grep Unfinished {CONF}
                 {VERIFY}"""))
 
@@ -125,15 +140,20 @@ class Refused(JobsTest):
             on("store2", f"""
                 larder repair --wait
 
+                # A new disk replaces the only disk of store2.
                 {STOP}
                 plug new /mnt/disk1
                 says "old disk also has the store's secrets.*larder secrets replace" \\
                     larder disk replace {DISK1}
+
+                # The old disk is put back, and the store refuses it.
                 {STOP}
                 plug store2-disk1 /mnt/disk1
                 {START}
                 {read_advice(JOURNAL)}
                 ssh store1 larder token | refuses 'has replaced this disk.*--yes' larder join
+
+                # The advised command gives up the new disk, and uses the old disk again.
                 says 'has replaced it will be given up.*You may erase.*Done' answers y "$advice"
                 {VERIFY}"""))
 
@@ -143,16 +163,25 @@ class Refused(JobsTest):
             self.first_machine(),
             self.joined_machine("store2", DISK1),
             self.joined_machine("store3", DISK1),
-            on("store3", f"larder repair --wait; {STOP}"),
+            on("store3", "larder repair --wait"),
+            on("store3", STOP),
 
-            # Only store1 and store2 get a write, and store2 then returns to an earlier snapshot.
-            on("store2", f"{STOP}; cp -a {DISK1} /mnt/disk1/snapshot; {START}"),
-            on("store1", f"await 'echo abandoned | larder put abandoned'; {STOP}"),
+            # store2 takes a snapshot. Then only store1 and store2 get a write.
+            on("store2", f"""
+                {STOP}
+                cp -a {DISK1} /mnt/disk1/snapshot
+                {START}"""),
+            on("store1", "await 'echo abandoned | larder put abandoned'"),
+            on("store1", STOP),
+
+            # store2 returns to the snapshot. It starts together with store3, and both continue without that
+            # write.
             on("store2", f"""
                 {STOP}
                 rm -r {DISK1}
                 mv /mnt/disk1/snapshot {DISK1}
-                ssh store3 {START} & {START}
+                ssh store3 {START} &
+                {START}
                 wait $!
                 for i in {{1..20}}; do await "echo $i | larder put later/$i"; done"""),
 

@@ -36,7 +36,6 @@ from timing import real_timeouts
 
 REPLACE = "larder secrets replace"
 PASSWORD = "/etc/larder/root-password"
-ROOT_KEY = f"root-user=owner root-password-file={PASSWORD}"
 SERVER_LOG = "$TOP/clone/$HOSTNAME-larder-server.log"
 
 # These are quoted patterns for two warnings of `larder status`.
@@ -44,10 +43,16 @@ UNFINISHED = "'has not finished replacing'"
 KEYS_WORK = "'the old secret keys still work'"
 
 # These are pieces of scripts.
-NO_WARNING = "larder status >status 2>&1; expect 1 '' grep -i secret status"
+NO_WARNING = """
+larder status >status 2>&1
+expect 1 '' grep -i secret status
+"""
 KEEP_OLD_SECRETS = f"""
-cp {PASSWORD} $TOP/old-password; cp $CA $TOP/old-ca.pem; cp /mnt/disk1/larder/security/secret $TOP/old-secret
-larder token >$TOP/old-token"""
+cp {PASSWORD} $TOP/old-password
+cp $CA $TOP/old-ca.pem
+cp /mnt/disk1/larder/security/secret $TOP/old-secret
+larder token >$TOP/old-token
+"""
 # The new root password works, and the old password, cluster secret and CA do not. curl exits with 60 if it
 # does not trust the server's certificate.
 OLD_SECRETS_FAIL = """
@@ -57,19 +62,29 @@ expect 1 '403.*different cluster secret' larder ls --secret $TOP/old-secret
 expect 60 '' curl -s --cacert $TOP/old-ca.pem https://$HOSTNAME:9000
 """
 RESTART_WITH_OLD_PASSWORD = f"""
-cp $TOP/old-password {PASSWORD}; : >{SERVER_LOG}; systemctl restart larder-server
+cp $TOP/old-password {PASSWORD}
+truncate -s 0 {SERVER_LOG}
+systemctl restart larder-server
 await 'grep "the store has revoked that secret key" {SERVER_LOG}'
 """
 
 
 class StoreTest(SecretsTest):
     def first_machine(self):
-        """Returns a script that starts a store with a root access key, and its secrets on its data disks."""
+        """Returns a script that starts a store with a root access key, and its secrets on its data disks.
+
+        The store has the objects of `fill` and an offsite copy. Copies of its secrets are in $TOP/old-*.
+        """
         store = self.new_store("store1", disks=1, settings=["listen=0.0.0.0", "advertise=store1"])
         add_root_key_and_data = on("store1", f"""
             openssl rand -hex 20 | install -g larder -m 640 /dev/stdin {PASSWORD}
-            printf '%s\\n' {ROOT_KEY} >>{CONF}; systemctl restart larder-server
-            fill; set_up_copy; {KEEP_OLD_SECRETS}""")
+            echo root-user=owner >>{CONF}
+            echo root-password-file={PASSWORD} >>{CONF}
+            systemctl restart larder-server
+
+            fill
+            set_up_copy
+            {KEEP_OLD_SECRETS}""")
         return store + add_root_key_and_data
 
 
@@ -156,14 +171,17 @@ class OneMachine(StoreTest):
                 says {DONE} answers y '{REPLACE} keys'
                 says ^600 stat -c %a keys"""))
 
-    def test_a_separate_volume_is_named(self):
+    def test_it_warns_about_a_volume_that_no_service_of_the_store_runs(self):
         self.run_isolated(
             self.new_machine("store1", disks=2),
             on("store1", f"""
                 larder init /mnt/disk1/larder
+
+                # The service runs the only volume, so there is no warning.
                 {REPLACE} --dry-run keys &>said
                 expect 1 '' grep 'runs the volume' said
 
+                # A volume that was started by hand would continue to accept the old cluster secret.
                 security=/mnt/disk1/larder/security
                 mkdir /mnt/disk2/volume
                 larder-volume --dir /mnt/disk2/volume --listen 0.0.0.0 --port 3010 \\
@@ -230,7 +248,7 @@ class ThreeMachines(StoreTest):
                 cmp first-secret /etc/larder/secret"""),
 
             # The old secrets fail everywhere, even after an old token or password returns.
-            *(on(host, f"{AWAIT_FAILOVER}; {NO_WARNING}; {OLD_SECRETS_FAIL}") for host in HOSTS),
+            *(on(host, AWAIT_FAILOVER + NO_WARNING + OLD_SECRETS_FAIL) for host in HOSTS),
             on("store1", f"""
                 larder join --token $TOP/old-token || true
                 {OLD_SECRETS_FAIL}"""),
@@ -238,4 +256,5 @@ class ThreeMachines(StoreTest):
                 {RESTART_WITH_OLD_PASSWORD}
                 {AWAIT_FAILOVER}
                 {OLD_SECRETS_FAIL}"""),
-            on("store1", f"run_night; {VERIFY}"))
+            on("store1", "run_night"),
+            on("store1", VERIFY))

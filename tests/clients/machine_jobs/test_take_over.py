@@ -22,15 +22,25 @@ from simulated_machines import HOSTS, START, STOP, on, runbook
 from timing import real_timeouts
 
 DONE = "'Done: the store accepts writes'"
-WRITE = "echo $RANDOM | larder put written-$RANDOM"
-# status_says PATTERN waits until the status matches, and `advice VERB` prints the command that it quotes.
-# `cut_off N...` drops this machine's packets to each storeN, and `heal N...` undoes that.
+WRITE_AN_OBJECT = "echo $RANDOM | larder put written-$RANDOM"
+# The scripts also use these functions.
 FUNCTIONS = """
+# Prints the status, and succeeds even if the store has a problem.
 status() { larder status 2>&1 || true; }
-status_says() { await "status | grep -E '$1'"; }
+
+# await_status PATTERN waits until a line of the status matches.
+await_status() { await "status | grep -E '$1'"; }
+
+# status_lacks TEXT fails if the status has this text.
+status_lacks() { [[ $(status) != *"$1"* ]]; }
+
+# advice VERB prints the first command 'larder VERB ...' that the status quotes.
 advice() { status | grep -o "'larder $1[^']*'" | head -n 1 | tr -d "'"; }
-cut_off() { for other; do ip route add blackhole 192.0.2.$other; done; }
-heal() { for other; do ip route del blackhole 192.0.2.$other; done; }
+
+# cut_off HOST... drops this machine's packets to those machines, and heal HOST... undoes that.
+# storeN has the address 192.0.2.N.
+cut_off() { for host; do ip route add blackhole 192.0.2.${host#store}; done; }
+heal() { for host; do ip route del blackhole 192.0.2.${host#store}; done; }
 """
 
 
@@ -41,31 +51,38 @@ class TakeOver(JobsTest):
         with open(self.home / "machines.sh", "a") as functions:
             functions.write(FUNCTIONS)
 
-    def filled_store(self, disks, hosts=HOSTS):
-        """Returns a script that sets up a store as the manual does, and fills it."""
-        dirs = " ".join(f"/mnt/disk{i}/larder" for i in range(1, disks + 1))
-        script = self.new_machine("store1", disks=disks) + on("store1", f"larder init {dirs}")
+    def filled_store(self, hosts=HOSTS):
+        """Returns a script that sets up machines with one disk each as the manual does, and fills them."""
+        script = self.new_machine("store1", disks=1)
+        script += on("store1", "larder init /mnt/disk1/larder")
         for host in hosts[1:]:
-            script += self.new_machine(host, disks=disks)
-            script += on(host, f"ssh store1 larder token | larder join {dirs}")
-        return script + on("store1", f"{AWAIT_FAILOVER}; fill; larder repair --wait")
+            script += self.new_machine(host, disks=1)
+            script += on(host, "ssh store1 larder token | larder join /mnt/disk1/larder")
+        return script + on("store1", f"""
+            {AWAIT_FAILOVER}
+            fill
+            larder repair --wait""")
 
     def test_two_machines_are_lost_and_return(self):
         self.run_isolated(
-            self.filled_store(disks=1),
+            self.filled_store(),
             on("store1", f"""
                 set_up_copy
                 refuses 'no takeover is needed' larder take-over --yes
                 ssh store2 {STOP}
                 ssh store3 {STOP}
 
-                # The status advises a takeover, which needs a confirmation.
-                status_says 'no quorum'
-                status_says 'systemctl start larder-server'
-                [[ $(status) != *--down-after* ]]
+                # The status advises starting the machines, or a takeover.
+                await_status 'no quorum'
+                await_status 'systemctl start larder-server'
+                status_lacks --down-after
                 [ "$(advice take-over)" = 'larder take-over' ]
+
+                # Without a quorum, neither a read nor giving up a machine works.
                 expect 1 'could not look up s3://docs/x: ' larder get s3://docs/x
                 expect 1 'larder take-over' larder remove-volume --lost --yes store2
+
+                # The takeover explains itself, and needs a confirmation.
                 harmless 0 'store2:3001.*store3:3001.*start it instead.*need only 1' \\
                     larder take-over --dry-run
                 refuses 'add --yes' larder take-over
@@ -75,20 +92,20 @@ class TakeOver(JobsTest):
                 says {DONE}.*revocations.*'secrets replace' answers y 'larder take-over'
                 grep 'The index is reconciled' /var/lib/larder/take-over.log
                 intact
-                {WRITE}
+                {WRITE_AN_OBJECT}
 
                 systemctl restart larder-server
-                {WRITE}
-                [[ $(status) != *read-only* ]]
+                {WRITE_AN_OBJECT}
+                status_lacks read-only
                 run_night --no-deletion
 
                 # The other machines return, and the advised command ends the takeover.
                 ssh store2 {START}
                 ssh store3 {START}
                 {AWAIT_FAILOVER}
-                status_says 'returned after a takeover'
+                await_status 'returned after a takeover'
                 $(advice verify)
-                [[ $(status) != *takeover* ]]
+                status_lacks takeover
                 larder status --json | grep '"min_replicas":2'
                 says 'with 3 replicas' larder status
                 {VERIFY}
@@ -96,78 +113,98 @@ class TakeOver(JobsTest):
 
     def test_a_killed_takeover_is_finished_by_the_next(self):
         self.run_isolated(
-            self.filled_store(disks=1),
+            self.filled_store(),
             on("store1", f"""
                 ssh store2 {STOP}
                 ssh store3 {STOP}
+
+                # The takeover must work even if root's umask hides new files from the service's user.
                 umask 077
                 for point in 'before stop' 'after stop' 'before start' 'after start'; do
                     killed "$point" larder take-over --yes
                 done
 
-                status_says 'takeover is unfinished'
-                status_says '^store2:3001 +down +- '
-                [[ $(status) != *Start* ]]
-                status_says 'start no machine that was restored from a snapshot'
+                # The status does not advise starting the other machines. Like the other commands, it warns
+                # against a machine that was restored from a snapshot.
+                await_status 'takeover is unfinished'
+                await_status '^store2:3001 +down +- '
+                status_lacks Start
+                await_status 'start no machine that was restored from a snapshot'
                 says 'do not start a machine that was restored' larder take-over --dry-run
                 expect 2 'restored from a snapshot' larder verify --repair
+
+                # The advised command finishes the takeover, and may then be repeated.
                 says {DONE} $(advice take-over) --yes
                 says 'already has.*'{DONE} larder take-over
                 intact
-                {WRITE}"""))
+                {WRITE_AN_OBJECT}"""))
 
     def test_a_takeover_by_hand_is_finished(self):
         self.run_isolated(
-            self.filled_store(disks=1),
+            self.filled_store(),
             on("store1", f"""
+                # Only store2 runs, so store1 refers the user to that machine.
                 ssh store3 {STOP}
                 {STOP}
-                status_says 'no quorum'
-                status_says 'comes from the master at store2:3000'
+                await_status 'no quorum'
+                await_status 'comes from the master at store2:3000'
                 refuses 'systemctl start.*take over on store2 instead' larder take-over --yes
 
+                # The steps by hand make store1 the sole master, but a write still needs two replicas.
                 ssh store2 {STOP}
                 runuser -u larder -- larder server --setup-only --sole-master --config {CONF}
                 {START}
                 await larder verify --repair --without store2,store3 --scratch /mnt/disk1/larder
-                status_says 'a write needs 2'
+                await_status 'a write needs 2'
 
+                # The command does the rest.
                 says 'need only 1'.*{DONE} larder take-over --yes
                 intact
-                {WRITE}"""))
+                {WRITE_AN_OBJECT}"""))
 
-    def test_a_store_without_failover_is_not_called_well(self):
+    def test_a_takeover_cannot_help_a_store_without_failover(self):
         self.run_isolated(
-            self.filled_store(disks=1),
+            self.filled_store(),
             # This restarts store2. store1 is sure to keep the sole master only if it stays up.
             on("store2", "larder config set --yes failover off"),
             on("store1", f"""
                 says 'already has' larder take-over
 
+                # store1 already has the sole master, and lacks only volumes.
                 ssh store2 {STOP}
                 ssh store3 {STOP}
-                status_says 'a write needs 2'
+                await_status 'a write needs 2'
                 expect 1 'takeover cannot help' larder take-over --yes"""))
 
     def test_the_writes_of_the_other_side_of_a_partition_can_be_recovered(self):
         """The large objects are erasure-coded, so they too need the files that were set aside."""
-        use_code = f"larder config set --yes erasure 2+1; {AWAIT_FAILOVER}; await larder rebalance"
         self.run_isolated(
-            self.filled_store(disks=1),
-            on("store1", use_code + "; cut_off 2 3"),
-            # Otherwise an open connection could still deliver the next write to store1's volume.
-            on("store2", "cut_off 1"),
-            on("store3", "cut_off 1"),
+            self.filled_store(),
+            on("store1", f"""
+                larder config set --yes erasure 2+1
+                {AWAIT_FAILOVER}
+                await larder rebalance"""),
+
+            # Both sides drop their packets. Otherwise an open connection could still deliver the next write
+            # to store1's volume.
+            on("store1", "cut_off store2 store3"),
+            on("store2", "cut_off store1"),
+            on("store3", "cut_off store1"),
+
+            # The majority accepts a write, and store1 takes over without it.
             on("store2", "await 'echo apart | larder put apart'"),
             on("store1", f"""
                 says 'cut.off.*too few fragments' larder take-over --yes
-                {WRITE}
-                ssh store2 heal 1
-                ssh store3 heal 1
-                heal 2 3
-                status_says 'store2 has set old files aside'
+                {WRITE_AN_OBJECT}
+
+                # After the partition, store2 follows store1, and sets its own files aside.
+                ssh store2 heal store1
+                ssh store3 heal store1
+                heal store2 store3
+                await_status 'store2 has set old files aside'
                 {AWAIT_FAILOVER}"""),
             on("store2", """
+                # The advised recovery reports the object that the index lacks, and --unknown restores it.
                 recover=$(status | grep -A 1 'store2 has set old' | grep -o "larder recover [^']*")
                 expect 1 'unknown +/apart' $recover
                 $recover --unknown apart || true
@@ -176,38 +213,52 @@ class TakeOver(JobsTest):
 
     def test_a_fourth_machine_is_stopped_but_not_skipped(self):
         self.run_isolated(
-            self.filled_store(disks=1, hosts=[*HOSTS, "store5"]),
+            self.filled_store(hosts=[*HOSTS, "store5"]),
             on("store1", f"""
                 ssh store2 {STOP}
                 ssh store3 {STOP}
                 await 'ssh store5 status | grep "no quorum"'
+
+                # The takeover waits until the user stops store5, which still runs. This run is killed.
                 larder take-over --yes >said 2>&1 &
                 await "grep 'systemctl stop.*on store5' said"
                 kill -KILL $!
                 ssh store5 {STOP}
 
+                # The next run waits until the user starts store5 again.
                 larder take-over --yes >said 2>&1 &
                 await "grep 'systemctl start.*on store5' said"
                 ssh store5 {START}
                 wait $!
                 cat said
-                [[ $(<said) != *store5:3001* && $(<{CONF}) != *Unfinished* ]]
+
+                # The takeover has not skipped the volume of store5, and has finished.
+                expect 1 '' grep store5:3001 said
+                expect 1 '' grep Unfinished {CONF}
                 intact
-                {WRITE}"""))
+                {WRITE_AN_OBJECT}"""))
 
     def test_two_wiped_machines_are_replaced(self):
-        join = "ssh store1 larder token | says {} larder join --yes /mnt/disk1/larder"
+        join = "larder join --yes /mnt/disk1/larder"
         self.run_isolated(
-            self.filled_store(disks=1),
-            *(self.unplug(host) + self.new_machine(host, disks=1) for host in HOSTS[1:]),
+            self.filled_store(),
+            self.unplug("store2"),
+            self.new_machine("store2", disks=1),
+            self.unplug("store3"),
+            self.new_machine("store3", disks=1),
+
+            # This runs the manual's section, with --yes in place of a confirmation.
             runbook("store1", "Take over", **{"take-over": "take-over --yes"}),
-            on("store2", join.format("Done")),
-            on("store3", join.format(HAS_FAILOVER)),
-            on("store1", f"[[ $(status) != *takeover* ]]; {VERIFY}"))
+
+            # The takeover ends when both new machines have joined.
+            on("store2", f"ssh store1 larder token | says Done {join}"),
+            on("store3", f"ssh store1 larder token | says {HAS_FAILOVER} {join}"),
+            on("store1", "status_lacks takeover"),
+            on("store1", VERIFY))
 
     def test_with_all_disks_the_store_is_read_only_until_the_others_return(self):
         self.run_isolated(
-            self.filled_store(disks=1),
+            self.filled_store(),
             *(on(host, STOP) for host in HOSTS),
             on("store1", f"""
                 says 'read-only until' larder take-over --yes --all-disks
@@ -215,5 +266,5 @@ class TakeOver(JobsTest):
                 ssh store3 {START}
                 await larder verify --repair
                 {AWAIT_FAILOVER}
-                [[ $(status) != *takeover* ]]
+                status_lacks takeover
                 {VERIFY}"""))

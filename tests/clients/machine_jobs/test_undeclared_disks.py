@@ -13,15 +13,18 @@ from jobs import CONF, JobsTest
 from s3_stores import DEFAULT_ENCRYPTION
 from simulated_machines import on
 
+# This is a quoted pattern for the refusal, which advises adding the line.
 REFUSAL = f"\"default encryption.*'encrypted-disks' to {CONF}\""
 
 
 class Undeclared(JobsTest):
-    def test_refused_until_declared(self):
+    def test_a_disk_is_refused_until_it_is_declared_as_encrypted(self):
         self.run_isolated(
             self.new_machine("store1", disks=0),
             on("store1", f"""
-                printf 'buckets = safe\\nencrypted-disks\\n' >>{CONF}
+                # The disks are declared, and the bucket `safe` gets default encryption. A new disk is fine.
+                echo 'buckets = safe' >>{CONF}
+                echo encrypted-disks >>{CONF}
                 systemctl start larder-server
                 curl -fsS -X PUT -H Content-Type: -d '{DEFAULT_ENCRYPTION.decode()}' \\
                     '127.0.0.1:9000/safe?encryption'
@@ -29,7 +32,7 @@ class Undeclared(JobsTest):
                 larder repair --wait
 
                 # Without the line encrypted-disks, no disk is accepted.
-                sed -i '$d' {CONF}
+                sed -i '/^encrypted-disks$/d' {CONF}
                 refuses {REFUSAL} larder disk add --allow-shared /mnt/b
                 mv /mnt/a /mnt/old
                 refuses {REFUSAL} larder disk replace --allow-shared /mnt/a
@@ -39,6 +42,8 @@ class Undeclared(JobsTest):
                 echo 'volume-config = /etc/larder/more.conf' >>{CONF}
                 says Done larder disk replace --allow-shared /mnt/a
                 larder token --listen 0.0.0.0 >$TOP/token"""),
+
+            # A machine that joins needs the line too.
             self.new_machine("store2", disks=0),
             on("store2", f"""
                 refuses {REFUSAL} larder join --token $TOP/token /var/lib/larder/store

@@ -9,10 +9,12 @@ import shutil
 
 from issuer import Issuer, ec_key
 
-HOST, ISSUER_PORT, WEBHOOK_PORT = "192.0.2.5", 8443, 8080
+HOST = "192.0.2.5"  # This is the simulated machine store5.
+ISSUER_PORT = 8443
+WEBHOOK_PORT = 8080
 
 
-class Target(http.server.BaseHTTPRequestHandler):
+class WebhookTarget(http.server.BaseHTTPRequestHandler):
     def do_POST(self):
         self.rfile.read(int(self.headers["Content-Length"]))
         with open("events", "a") as events:
@@ -23,9 +25,13 @@ class Target(http.server.BaseHTTPRequestHandler):
 
 if __name__ == "__main__":
     os.chdir(os.environ["TOP"])
-    target = http.server.HTTPServer((HOST, WEBHOOK_PORT), Target)
+    target = http.server.HTTPServer((HOST, WEBHOOK_PORT), WebhookTarget)
+
+    # Whoever signs in through the issuer gets the policy readwrite.
     issuer = Issuer([ec_key()], host=HOST, port=ISSUER_PORT)
     issuer.person["policy"] = "readwrite"
     shutil.copyfile(issuer.ca, "issuer.pem")
+
+    # The test waits for this file, so it is written last.
     pathlib.Path("job-token").write_text(issuer.token(**issuer.person))
     target.serve_forever()

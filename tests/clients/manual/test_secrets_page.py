@@ -17,8 +17,7 @@ the shell files in support/:
     begin_replacing                starts `larder secrets replace --yes` in the background
     end_replacing PATTERN          waits until that command has succeeded, and checks its output
 
-$CA is the store's ca.pem, and $SECURITY is the folder with the machine's secrets. In the procedure LEAK, step
-2 runs `larder secrets replace` on one machine, and step 3 gives another machine the new secrets.
+$CA is the store's ca.pem, and $SECURITY is the folder with the machine's secrets.
 """
 import base64
 import json
@@ -40,17 +39,29 @@ from secret_search import BLOCK, MARKERS, search, secrets_in
 from simulated_machines import HOSTS, on, restore_index, runbook
 
 PAGE = "tools/manual/larder-secrets.7.md"
-TURN_ON, BACK_UP = "Keep the secrets off the data disks", "Back up the secrets"
-FROM_MACHINE, FROM_BACKUP = "Restore the secrets from another machine", "Restore the secrets from the backup"
-WITHOUT, LEAK = "Recover the objects without the secrets", "A disk, machine or token is lost"
-FROM_DISK = "Restore the secrets from a data disk"
-INSTALL, BY_HAND = "Install a new cluster secret", "Replace the secrets"
 
-ISSUER, WEBHOOK = f"https://{HOST}:{ISSUER_PORT}", f"http://{HOST}:{WEBHOOK_PORT}/"
-WEBHOOK_TOKEN, ROOT_PASSWORD = "the+token/of=the-webhook", "the+password/of=the-owner"
+# These are headings of that page.
+MOVE_OFF_DATA_DISKS = "Keep the secrets off the data disks"
+BACK_UP = "Back up the secrets"
+RESTORE_FROM_MACHINE = "Restore the secrets from another machine"
+RESTORE_FROM_BACKUP = "Restore the secrets from the backup"
+RESTORE_FROM_DISK = "Restore the secrets from a data disk"
+RECOVER_WITHOUT_SECRETS = "Recover the objects without the secrets"
+LEAK = "A disk, machine or token is lost"
+# In the procedure LEAK, one machine runs `larder secrets replace`, and each other machine then joins it.
+REPLACE_STEP = 2
+JOIN_STEP = 3
+
+ISSUER = f"https://{HOST}:{ISSUER_PORT}"
+WEBHOOK = f"http://{HOST}:{WEBHOOK_PORT}/"
+WEBHOOK_TOKEN = "the+token/of=the-webhook"
+ROOT_PASSWORD = "the+password/of=the-owner"
+
+# The operator has three secrets, and can pass them to the store in files, or in MinIO's variables.
 SECRETS_IN_FILES = f"""
 cd /etc/larder
-echo {ROOT_PASSWORD} >root-password; echo {CLIENT_SECRET} >client-secret
+echo {ROOT_PASSWORD} >root-password
+echo {CLIENT_SECRET} >client-secret
 echo hook {WEBHOOK} {WEBHOOK_TOKEN} >webhooks
 printf '%s\\n' root-user=owner root-password-file=$PWD/root-password webhooks=$PWD/webhooks \\
     oidc-issuer={ISSUER} oidc-ca=$TOP/issuer.pem oidc-client-id={CLIENT_ID} oidc-policies=readwrite \\
@@ -63,19 +74,23 @@ export MINIO_IDENTITY_OPENID_CONFIG_URL={ISSUER}{DISCOVERY} MINIO_IDENTITY_OPENI
 export MINIO_IDENTITY_OPENID_CLIENT_SECRET={CLIENT_SECRET}
 """
 CREDENTIALS_TRIED = 13  # by try_credentials in secrets.sh
+
+# These are pieces of scripts.
 LOSE_SECRETS = "systemctl stop larder-server; rm -r /var/lib/larder/secrets"
 REINSTALL = "systemctl stop larder-server; rm -r /etc/larder /var/lib/larder; apt install larder_.deb"
 REFUSES_TO_START = ("expect 1 '' systemctl start larder-server\n"
                     "says 'missing or outdated' journalctl -u larder-server")
-SAME_USERS = "describe_users | diff - $TOP/users"
+USERS_ARE_UNCHANGED = "describe_users | diff - $TOP/users"
 READY = "await larder status; says ^ready larder status"
 # Waits until the store accepts uploads, although one machine is down.
 READY_WITHOUT_ONE = "await 'echo | larder put probe'"
-ONLY_THE_CA = ("ls /mnt/disk*/larder/security*/* | diff - <(printf '%s/ca.pem\\n' "
-               "/mnt/disk1/larder/security /mnt/disk2/larder/security-copy)")
+DATA_DISKS_HAVE_ONLY_THE_CA = ("ls /mnt/disk*/larder/security*/* | diff - <(printf '%s/ca.pem\\n' "
+                               "/mnt/disk1/larder/security /mnt/disk2/larder/security-copy)")
 KEEP_OLD_SECRETS = """
 cd /mnt/disk1/larder
-cp "$(awk -F'"' '/^secret =/ {print $2}' client.conf)" ~/old-secret; cp $CA ~/old-ca.pem
+# client.conf has the path of the cluster secret, in quotes.
+cp "$(awk -F'"' '/^secret =/ {print $2}' client.conf)" ~/old-secret
+cp $CA ~/old-ca.pem
 """
 # curl exits with 60 if it does not trust the server's certificate.
 OLD_SECRETS_FAIL = READY + """
@@ -85,32 +100,50 @@ expect 60 '' curl -s --cacert ~/old-ca.pem https://localhost:9000
 """
 
 
-def follow(hosts, heading, *steps, **fill):
-    """Returns a script that runs the numbered steps below a heading, or all of them, on each machine.
+def follow(host, heading, step=None, **replacements):
+    """Returns a script that runs one numbered step below a heading of the page, or all steps.
 
     Each keyword names a text in the page's commands, and its value replaces that text.
     """
-    page = by_hand.PAGE if heading in (INSTALL, BY_HAND) else PAGE
-    return "".join(runbook(host, heading, steps, page, **fill) for host in hosts)
+    return runbook(host, heading, steps=[step] if step else None, page=PAGE, **replacements)
 
 
-def new_secret(hosts, prefix="larder-new-ca:"):
+def begin_replacing_secrets(host):
+    """Returns a script that starts `larder secrets replace` in the background, as the page types it."""
+    return follow(host, LEAK, REPLACE_STEP, **{"larder secrets replace": "begin_replacing"})
+
+
+def install_new_secret(hosts, *, new_ca):
     """Returns a script that stops these machines, and starts them with a new cluster secret.
 
-    The default prefix of the secret makes the machines derive a new CA too.
+    The prefix "larder-new-ca:" in a secret makes the machines derive a new CA too.
     """
-    fill = {"store2 store3": " ".join(hosts[1:]), "larder-new-ca:": prefix}
-    return follow(hosts, INSTALL, 1) + follow(hosts[:1], INSTALL, 2, **fill) + follow(hosts, INSTALL, 3)
+    def step(number, host, **replacements):
+        return runbook(host, "Install a new cluster secret", [number], by_hand.PAGE, **replacements)
+
+    first, *others = hosts
+    replacements = {"store2 store3": " ".join(others)}
+    if not new_ca:
+        replacements["larder-new-ca:"] = ""
+
+    stop_all = "".join(step(1, host) for host in hosts)
+    create_and_copy_secret = step(2, first, **replacements)
+    start_all = "".join(step(3, host) for host in hosts)
+    return stop_all + create_and_copy_secret + start_all
 
 
 def rotate_all(host):
     """Returns a script that gives all access keys new secret keys, and saves those in ~/new-keys."""
-    return follow([host], BY_HAND, 3, larder="says 'ended all sessions.*replace them yourself' larder")
+    checked_larder = "says 'ended all sessions.*replace them yourself' larder"
+    return runbook(host, "Replace the secrets", steps=[3], page=by_hand.PAGE, larder=checked_larder)
 
 
 class ThreeMachines(SecretsTest):
     def used_store(self, configure):
         """Returns a script that sets up a store, uses each kind of secret, and copies them to $TOP/old.
+
+        Each machine runs the script `configure` before it starts. $TOP/before gets the verdicts of
+        try_credentials for the copy.
 
         The disks write synchronously, so that even a temporary file leaves its content in the image.
         """
@@ -119,54 +152,83 @@ class ThreeMachines(SecretsTest):
         for pattern in patterns:
             for path in pathlib.Path(ROOT, "tests").glob(pattern):
                 shutil.copy(path, modules)
+
         return "".join([
             # store5 is not part of the store. It runs an OpenID Connect issuer and a webhook target.
             *(self.new_machine(host, disks=2) for host in [*HOSTS, "store5"]),
             on("store5", f"python3 {modules}/secret_peers.py &>$TOP/peers.out &\n"
                          "until [ -s $TOP/job-token ]; do kill -0 $!; sleep 0.05; done"),
+
             by_hand.prepare(HOSTS),
             *(on(host, "for disk in /mnt/*; do mount -o remount,sync $disk; done\n" + configure)
               for host in HOSTS),
             by_hand.found_cluster(),
             on("store2", f"""
-                {AWAIT_FAILOVER}; larder bucket objects --create --notify hook
-                mkdir $TOP/objects; for i in {{1..9}}; do seq $i >$TOP/objects/$i; done
-                larder put -r $TOP/objects objects/; await grep -F {WEBHOOK_TOKEN} $TOP/events
-                set_up_copy; add_users; describe_users >$TOP/users
-                copy_secrets old; derive_credentials old; try_credentials old >$TOP/before""")])
+                {AWAIT_FAILOVER}
+
+                # Store objects, and wait until the webhook target has got an event with its token.
+                larder bucket objects --create --notify hook
+                mkdir $TOP/objects
+                for i in {{1..9}}; do seq $i >$TOP/objects/$i; done
+                larder put -r $TOP/objects objects/
+                await grep -F {WEBHOOK_TOKEN} $TOP/events
+
+                set_up_copy
+                add_users
+                describe_users >$TOP/users
+
+                # A thief copies the secrets, and tries them.
+                copy_secrets old
+                derive_credentials old
+                try_credentials old >$TOP/before""")])
 
     def assert_verdicts(self, file, verdict):
+        """Checks that try_credentials has written the same verdict for every credential to $TOP/file."""
         lines = (self.home / file).read_text().splitlines()
         self.assertEqual(len(lines), CREDENTIALS_TRIED, lines)
         self.assertEqual([line for line in lines if not line.endswith(": " + verdict)], [], file)
 
-    def secrets_on(self, images, *copies):
-        """Returns the names of the secrets that the images have, from $TOP/old and these further copies."""
-        secrets = [*MARKERS.items(), ("webhook token", WEBHOOK_TOKEN.encode()),
+    def secrets_on(self, images, *, copies):
+        """Returns the names of the secrets that the disk images contain.
+
+        `images` is a pattern for files in $TOP. The search covers the operator's secrets, the copy $TOP/old
+        with its derived credentials, and the further `copies` of machines' secrets in $TOP.
+        """
+        secrets = [*MARKERS.items(),
+                   ("webhook token", WEBHOOK_TOKEN.encode()),
                    ("client secret", CLIENT_SECRET.encode()),
                    ("issuer's token", (self.home / "job-token").read_bytes())]
         for copy in "old", *copies:
             secrets += secrets_in(self.home / copy).items()
-        for files, pattern in [("*.session", rb"<SecretAccessKey>([^<]+)"), ("url", rb"Signature=(\w+)"),
-                               ("*.cookies", rb"\t(\S{24,})\n")]:
-            secrets += [(file.name, re.search(pattern, file.read_bytes())[1])
-                        for file in self.home.glob("old/" + files)]
-        self.assertTrue(list(self.home.glob(images)))
-        return search(self.home.glob(images), secrets)
+
+        # These patterns find the secret part of each file from derive_credentials.
+        secret_parts = {"*.session": rb"<SecretAccessKey>([^<]+)",
+                        "url": rb"Signature=(\w+)",
+                        "*.cookies": rb"\t(\S{24,})\n"}
+        for files, pattern in secret_parts.items():
+            for file in self.home.glob("old/" + files):
+                secrets.append((file.name, re.search(pattern, file.read_bytes())[1]))
+
+        paths = list(self.home.glob(images))
+        self.assertTrue(paths)
+        return search(paths, secrets)
 
     def test_no_leaked_secret_works_after_the_procedure(self):
         """store3 is down during the procedure. The secrets of the operator are in files."""
         self.run_isolated(
             self.used_store(SECRETS_IN_FILES),
-            on("store3", "copy_secrets store3; systemctl stop larder-server"),
-            on("store1", "copy_secrets store1" + KEEP_OLD_SECRETS + READY_WITHOUT_ONE),
+            on("store3", "copy_secrets store3"),
+            on("store3", "systemctl stop larder-server"),
+            on("store1", "copy_secrets store1"),
+            on("store1", KEEP_OLD_SECRETS),
+            on("store1", READY_WITHOUT_ONE),
 
             # Replace the secrets. store3 follows when it returns.
             on("store1", "refuses 'do not respond.*store3.*add --yes' larder secrets replace keys"),
-            follow(["store1"], LEAK, 2, **{"larder secrets replace": "begin_replacing"}),
-            follow(["store2"], LEAK, 3),
+            begin_replacing_secrets("store1"),
+            follow("store2", LEAK, JOIN_STEP),
             on("store1", "end_replacing 'webhook targets.*except on store3'"),
-            follow(["store3"], LEAK, 3),
+            follow("store3", LEAK, JOIN_STEP),
             on("store1", AWAIT_FAILOVER),
             on("store1", OLD_SECRETS_FAIL),
 
@@ -174,12 +236,15 @@ class ThreeMachines(SecretsTest):
             *(on(host, f"try_credentials old >$TOP/after-{host}") for host in HOSTS),
             on("store2", f"""
                 run_night
-                {SAME_USERS}
+                {USERS_ARE_UNCHANGED}
                 {VERIFY}
+
                 copy_secrets new
                 scp store1:/root/new-keys $TOP/new/credentials
                 derive_credentials new
                 try_credentials new >$TOP/renewed"""),
+
+            # Flush the disks for the search.
             *(on(host, "systemctl stop larder-server; sync -f /mnt/*") for host in HOSTS))
 
         # The leaked secrets worked before, and now fail on every machine. The new ones work.
@@ -189,14 +254,17 @@ class ThreeMachines(SecretsTest):
         self.assert_verdicts("renewed", "works")
 
         # No data disk contains an old or a new secret.
-        self.assertEqual(self.secrets_on("*.img", "store1", "store3", "new"), set())
+        self.assertEqual(self.secrets_on("*.img", copies=["store1", "store3", "new"]), set())
 
     def test_no_job_puts_a_secret_on_a_data_disk(self):
         """The secrets of the operator are in MinIO's variables.
 
         As a control, store2 finally drops `secrets-dir`, which moves its secrets onto a data disk.
         """
-        dirs, hosts = "/mnt/disk{1,2}/larder", [*HOSTS, "store5"]
+        dirs = "/mnt/disk{1,2}/larder"
+        hosts = [*HOSTS, "store5"]
+        checked_join = {"larder join": f"says 'already belong to the store.*'{HAS_FAILOVER} larder join"}
+
         self.run_isolated(
             SECRETS_IN_VARIABLES,
             self.used_store(f"echo oidc-ca=$TOP/issuer.pem >>{CONF}"),
@@ -206,7 +274,9 @@ class ThreeMachines(SecretsTest):
             *(on(host, "systemctl start larder-server") for host in HOSTS),
             on("store1", f"""
                 {AWAIT_FAILOVER}
-                {SAME_USERS}
+                {USERS_ARE_UNCHANGED}
+
+                # store1 adds a disk, and replaces the disk with its index.
                 plug added /mnt/disk3
                 says Done larder disk add /mnt/disk3/larder
                 plug replaced /mnt/disk1
@@ -215,13 +285,15 @@ class ThreeMachines(SecretsTest):
 
             # store3 is reinstalled and gets new disks, and store5 joins.
             on("store3", REINSTALL),
-            follow(["store3"], FROM_MACHINE, OTHER="store1",
-                   **{"larder join": f"says 'already belong to the store.*'{HAS_FAILOVER} larder join"}),
+            follow("store3", RESTORE_FROM_MACHINE, OTHER="store1", **checked_join),
             on("store3", f"""
                 plug both1 /mnt/disk1
                 plug both2 /mnt/disk2
                 says {HAS_FAILOVER} larder disk replace {dirs}"""),
-            on("store5", f"ssh store3 larder token | says Done larder join {dirs}; {SAME_USERS}; {VERIFY}"),
+            on("store5", f"""
+                ssh store3 larder token | says Done larder join {dirs}
+                {USERS_ARE_UNCHANGED}
+                {VERIFY}"""),
             on("store2", "run_night"),
 
             # Save the secrets and the disks for the search, and then make the control.
@@ -229,52 +301,75 @@ class ThreeMachines(SecretsTest):
             on("store2", """
                 mkdir $TOP/images
                 cp $TOP/*.img $TOP/images
+
                 sed -i /^secrets-dir/d /etc/larder/server.conf
                 systemctl restart larder-server
                 larder config unset --yes secrets-dir
                 await ls /mnt/disk1/larder/security/etcd.pem
                 sync -f /mnt/*"""))
 
-        # No data disk contains a secret, but the search does find them all on the control's disk.
+        # The secrets were real, and no data disk contains any of them.
         self.assert_verdicts("before", "works")
-        self.assertEqual(self.secrets_on("images/*", "first-store1", "first-store3", *hosts), set())
-        copy_key = re.search(r"offsite-\w+", (self.home / "users").read_text())[0]
-        self.assertEqual(self.secrets_on("store2-disk1.img", "store2"), {
+        self.assertEqual(self.secrets_on("images/*", copies=["first-store1", "first-store3", *hosts]), set())
+
+        # The search does find them on the control's disk.
+        offsite_access_key = re.search(r"offsite-\w+", (self.home / "users").read_text())[0]
+        access_keys = ["owner", "app", "ann", "job", offsite_access_key]
+        self.assertEqual(self.secrets_on("store2-disk1.img", copies=["store2"]), {
             "any private key", "any token", "cluster secret", "derived for store CA", "ca-key.pem",
             "server.pem", "etcd.pem", "webhook token", "client secret",
-            *(f"secret key of {name}" for name in ("owner", "app", "ann", "job", copy_key))})
+            *(f"secret key of {name}" for name in access_keys)})
 
 
 class SmallStores(SecretsTest):
     def first_machine(self):
-        """Returns a script that starts a store, moves its secrets off the data disks, backs them up, and then
-        adds users."""
-        return (self.new_store("store1", disks=2, settings=["listen=0.0.0.0"])
-                + on("store1", "fill; set_up_copy")
-                + follow(["store1"], TURN_ON, **{"config set": "config set --yes"})
-                + on("store1", ONLY_THE_CA) + follow(["store1"], BACK_UP)
-                + on("store1", "says var/lib/larder/secrets/security/token tar -tzf ~/larder-secrets.tgz")
-                + on("store1", "add_users; describe_users >$TOP/users; cp $CA ~"))
+        """Returns a script that starts a store with objects, an offsite copy and users."""
+        return "".join([
+            self.new_store("store1", disks=2, settings=["listen=0.0.0.0"]),
+            on("store1", "fill"),
+            on("store1", "set_up_copy"),
 
-    def test_one_machine_loses_its_system_disk(self):
-        """The backup is older than the users."""
+            # Move the secrets to the system disk, and back them up.
+            follow("store1", MOVE_OFF_DATA_DISKS, **{"config set": "config set --yes"}),
+            on("store1", DATA_DISKS_HAVE_ONLY_THE_CA),
+            follow("store1", BACK_UP),
+            on("store1", "says var/lib/larder/secrets/security/token tar -tzf ~/larder-secrets.tgz"),
+
+            # The users are newer than that backup. Later steps compare with $TOP/users and ~/ca.pem.
+            on("store1", """
+                add_users
+                describe_users >$TOP/users
+                cp $CA ~/ca.pem""")])
+
+    def test_one_machine_recovers_from_a_lost_system_disk_with_and_without_a_backup(self):
         self.run_isolated(
             self.first_machine(),
+
+            # The backup brings back the CA, and even the users that are newer than the backup.
             on("store1", REINSTALL),
-            follow(["store1"], FROM_BACKUP),
-            on("store1", READY + "; run_night"),
+            follow("store1", RESTORE_FROM_BACKUP),
+            on("store1", f"""
+                {READY}
+                run_night
+                {USERS_ARE_UNCHANGED}
+                cmp $CA ca.pem"""),
 
             # Without a backup, the objects are recovered with a new secret.
-            on("store1", f"{SAME_USERS}; cmp $CA ca.pem; {LOSE_SECRETS}; {REFUSES_TO_START}"),
-            new_secret(["store1"]),
-            follow(["store1"], WITHOUT),
+            on("store1", LOSE_SECRETS),
+            on("store1", REFUSES_TO_START),
+            install_new_secret(["store1"], new_ca=True),
+            follow("store1", RECOVER_WITHOUT_SECRETS),
             on("store1", """
                 says 'all is well' larder verify
                 intact
                 expect 1 differ cmp $CA ca.pem
+
+                # The users must be created again. The store still refuses anonymous requests.
                 add_users
                 says 200 status_of -u app:$(secret_key_of app) https://store1:9000/objects/1
                 says 403 status_of https://store1:9000/objects/1
+
+                # The offsite copy must be set up again too.
                 expect 1 "Run 'larder offsite setup'" larder offsite run --once
                 larder offsite setup /var/backups/copy --nightly --local
                 run_night"""))
@@ -282,10 +377,14 @@ class SmallStores(SecretsTest):
     def test_the_data_disks_still_restore_a_machine_after_the_procedure(self):
         self.run_isolated(
             self.new_machine("store1", disks=2),
-            on("store1", "larder init /mnt/disk{1,2}/larder; fill"),
-            follow(["store1"], LEAK, 2, replace="replace --yes"),
-            on("store1", "cp $CA ~; " + REINSTALL),
-            follow(["store1"], FROM_DISK),
+            on("store1", "larder init /mnt/disk{1,2}/larder"),
+            on("store1", "fill"),
+            follow("store1", LEAK, REPLACE_STEP, replace="replace --yes"),
+            on("store1", "cp $CA ~/ca.pem"),
+
+            # After a reinstallation, the data disks supply the new CA and the new secret keys.
+            on("store1", REINSTALL),
+            follow("store1", RESTORE_FROM_DISK),
             on("store1", f"""
                 cmp $CA ca.pem
                 {VERIFY}
@@ -304,6 +403,8 @@ class SmallStores(SecretsTest):
             on("store1", f"""
                 cp -a ~/etc/. /etc/larder
                 expect 1 '' systemctl start larder-server
+
+                # Run the command that the journal quotes.
                 journalctl -u larder-server >journal
                 eval "$(grep -m 1 -oP "restore the file with '\\K[^']*" journal)"
 
@@ -311,69 +412,94 @@ class SmallStores(SecretsTest):
                 says 200 status_of -u owner:$(secret_key_of owner new-keys) https://store1:9000/objects/1
                 says 403 status_of -u owner:$(cat ~/etc/root-password) https://store1:9000/objects/1"""))
 
-    def test_two_machines_have_one_master(self):
-        """The command runs on the machine without the master."""
+    def test_the_machine_without_the_master_can_replace_the_secrets(self):
+        """A store of two machines has only one master, which is on store1."""
         self.run_isolated(
             self.first_machine(),
             self.new_machine("store2", disks=2),
-            follow(["store2"], FROM_MACHINE, OTHER="store1"),
-            on("store1", KEEP_OLD_SECRETS + "cp -r $SECURITY $TOP/old"),
-            follow(["store2"], LEAK, 2, **{"larder secrets replace": "begin_replacing"}),
-            follow(["store1"], LEAK, 3, store1="store2"),
-            on("store2", f"end_replacing {DONE}"),
-            on("store1", OLD_SECRETS_FAIL),
-            on("store1", f"run_night; {VERIFY}"))
+            follow("store2", RESTORE_FROM_MACHINE, OTHER="store1"),  # This also lets a new machine join.
+            on("store1", KEEP_OLD_SECRETS),
+            on("store1", "cp -r $SECURITY $TOP/old"),
 
-    def test_two_machines_that_joined_with_a_token(self):
-        """A backup of the index from before the leak brings back no secret key."""
-        hosts = HOSTS[:2]
+            # The page assumes that the command runs on store1, so the test changes that name.
+            begin_replacing_secrets("store2"),
+            follow("store1", LEAK, JOIN_STEP, store1="store2"),
+            on("store2", f"end_replacing {DONE}"),
+
+            on("store1", OLD_SECRETS_FAIL),
+            on("store1", "run_night"),
+            on("store1", VERIFY))
+
+    def test_a_backup_of_the_index_from_before_a_leak_brings_back_no_secret_key(self):
+        hosts = ["store1", "store2"]
         self.run_isolated(
             self.first_machine(),
             self.new_machine("store2", disks=2),
-            follow(["store2"], FROM_MACHINE, OTHER="store1"),
+            follow("store2", RESTORE_FROM_MACHINE, OTHER="store1"),  # This also lets a new machine join.
 
             # A new secret without the prefix keeps the CA and the users.
-            new_secret(hosts, prefix=""),
-            on("store1", READY),
-            on("store1", f"{SAME_USERS}; cmp $CA ca.pem; copy_secrets old"),
+            install_new_secret(hosts, new_ca=False),
+            on("store1", f"""
+                {READY}
+                {USERS_ARE_UNCHANGED}
+                cmp $CA ca.pem
+                copy_secrets old"""),
 
             # store1 gets its lost secrets back from store2.
-            on("store1", f"{LOSE_SECRETS}; {REFUSES_TO_START}"),
-            follow(["store1"], FROM_MACHINE, OTHER="store2"),
+            on("store1", LOSE_SECRETS),
+            on("store1", REFUSES_TO_START),
+            follow("store1", RESTORE_FROM_MACHINE, OTHER="store2"),
             on("store1", "cmp $CA ca.pem"),
 
-            # Back up the index, replace all secrets, and restore that backup.
-            on("store2", "mkdir /var/backups/larder; larder backup /var/backups/larder/index"),
+            # Back up the index, and replace all secrets by hand.
+            on("store2", "mkdir /var/backups/larder"),
+            on("store2", "larder backup /var/backups/larder/index"),
             on("store1", KEEP_OLD_SECRETS),
-            new_secret(hosts),
+            install_new_secret(hosts, new_ca=True),
             rotate_all("store1"),
-            on("store1", "await larder status; run_night --no-deletion"),
-            restore_index("store1", "store2"),
+            on("store1", "await larder status"),
+            on("store1", "run_night --no-deletion"),
+
+            # After a restore of that backup, only the new secrets work.
+            restore_index("store1", source="store2"),
             on("store1", """
                 await request -f -u app:$(secret_key_of app new-keys) https://store1:9000/objects/1"""),
             on("store1", OLD_SECRETS_FAIL),
+
+            # With the new secrets, store2 can replace both of its disks.
             on("store2", f"""
                 plug both1 /mnt/disk1
                 plug both2 /mnt/disk2
                 says Done larder disk replace /mnt/disk{{1,2}}/larder
-                {SAME_USERS}
+                {USERS_ARE_UNCHANGED}
                 {VERIFY}"""))
 
 
 class Search(unittest.TestCase):
+    """The tests above are only as good as the search of secret_search.py."""
+
     def test_every_encoding_is_found(self):
-        secret, other = random.Random(1).randbytes(32), random.Random(2).randbytes(32)
-        forms = [secret, secret.hex().encode(), secret.hex().upper().encode(), quote(secret).encode()]
+        secret = random.Random(1).randbytes(32)
+        absent_secret = random.Random(2).randbytes(32)
+        wanted = [("bytes", secret), ("hex", secret.hex().encode()), ("other", absent_secret)]
+
+        forms = {"raw": secret,
+                 "hexadecimal": secret.hex().encode(),
+                 "hexadecimal in capitals": secret.hex().upper().encode(),
+                 "percent-encoded": quote(secret).encode()}
         # Base64 encodes groups of three bytes, so each of these offsets gives another text.
         for offset in 30, 31, 32:
             data = bytes(offset) + secret + b"end"
             pem = base64.encodebytes(data)
-            forms += [pem, json.dumps(pem.decode()).encode(), quote(pem).encode(),
-                      base64.urlsafe_b64encode(data)]
-        for form in forms:
-            with self.subTest(form), tempfile.NamedTemporaryFile(buffering=0) as image:
+            forms[f"PEM at {offset}"] = pem
+            forms[f"PEM in JSON at {offset}"] = json.dumps(pem.decode()).encode()
+            forms[f"percent-encoded PEM at {offset}"] = quote(pem).encode()
+            forms[f"URL-safe base64 at {offset}"] = base64.urlsafe_b64encode(data)
+
+        for case, form in forms.items():
+            with self.subTest(case), tempfile.NamedTemporaryFile(buffering=0) as image:
                 # The secret follows a hole, and its encoding crosses the boundary between two blocks.
                 image.seek(100 * BLOCK - 20)
                 image.write(form)
-                self.assertEqual(search([image.name], [("bytes", secret), ("hex", secret.hex().encode()),
-                                                       ("other", other)]), {"bytes", "hex"})
+
+                self.assertEqual(search([image.name], wanted), {"bytes", "hex"})

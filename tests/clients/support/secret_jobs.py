@@ -3,11 +3,13 @@ import pathlib
 
 from jobs import JobsTest
 
+# This is a quoted pattern for `says`. It matches the last message of `larder secrets replace`.
 DONE = "\"Done: the store's secrets are replaced\\\\.\""
 
 
 class SecretsTest(JobsTest):
     def setUp(self):
         super().setUp()
+        # Every shell of the test reads machines.sh.
         with open(self.home / "machines.sh", "a") as functions:
             functions.write(pathlib.Path(__file__).with_name("secrets.sh").read_text())
