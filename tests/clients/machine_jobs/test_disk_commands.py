@@ -307,7 +307,7 @@ class Mistakes(JobsTest):
                 says Done larder disk replace /mnt/disk2
                 {VERIFY}"""))
 
-    def test_a_removal_needs_space_and_must_finish(self):
+    def test_a_removal_needs_free_space_on_the_other_disks(self):
         self.run_isolated(
             self.new_store("store1", disks=3, settings=["replicas=2"]),
             on("store1", f"""
@@ -317,12 +317,22 @@ class Mistakes(JobsTest):
                 for i in 1 2; do fallocate -l 512M /mnt/disk$i/ballast || true; done
                 await '[ $(larder status | grep -c ":300[12] *full") = 2 ]'
                 refuses 'must move.*free' larder disk remove /mnt/disk3
+
                 rm /mnt/disk?/ballast
                 systemctl restart larder-server
+                {VERIFY}"""))
 
-                # An unfinished removal of a dead disk blocks the replacement of another.
+    def test_an_unfinished_removal_of_a_dead_disk_blocks_the_replacement_of_another(self):
+        self.run_isolated(
+            self.new_store("store1", disks=3, settings=["replicas=2"]),
+            on("store1", f"""
+                fill
+
+                # The removal is killed before every object has its two replicas again.
                 umount --lazy /mnt/disk3
                 killed 'Waiting until every' larder disk remove /mnt/disk3
+
+                # Disk 1 may now have the only replica of an object.
                 systemctl stop larder-server
                 plug early /mnt/disk1
                 refuses 'may be lost' larder disk replace /mnt/disk1

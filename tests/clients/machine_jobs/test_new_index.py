@@ -2,7 +2,7 @@
 
 The index maps keys to their files, and is a LevelDB on the first disk. A rebuild makes it from the disks, and
 a restore from a backup. After either, the offsite copy withholds deletions, so those tests pass --no-deletion
-to run_night. With --take-over, a machine makes the index although the other masters cannot agree to that.
+to run_night. In a store with failover, --take-over confirms that no machine has an index any more.
 
 on(HOST, ...) runs shell commands on a simulated machine, and the test fails at the first that fails. VERIFY
 checks the objects of `fill`, and runs `larder verify --deep`. The scripts use these functions (see
@@ -76,8 +76,11 @@ class OneMachine(JobsTest):
                 echo intact | larder put corrupt
                 {STOP}
                 rm -r {FIRST_DISK}/index
+
+                # The start of the key is cut to six bytes, so that its base64 has no padding.
                 truncate -s 1 $(find {FIRST_DISK}/volume -type f -name "$(printf /corru | base64)*")
 
+                # The command and the log report the loss, and the other objects are served.
                 expect 1 'need attention.*/corrupt.*could not recover everything' larder rebuild
                 grep 'could not recover everything' $TOP/clone/store1-larder-server.log
                 intact"""))
@@ -187,7 +190,7 @@ class ThreeMachines(JobsTest):
                 intact
                 run_night"""))
 
-    def test_a_takeover_rebuilds_or_restores_the_index_after_every_index_is_lost(self):
+    def test_one_machine_rebuilds_or_restores_the_index_after_every_index_is_lost(self):
         self.run_isolated(
             self.three_machines(),
 
@@ -200,6 +203,7 @@ class ThreeMachines(JobsTest):
                 refuses 'store3:3001 is not available' larder rebuild --yes --take-over"""),
             on("store3", START),
             on("store1", f"""
+                # With every volume back, the command that the status advises succeeds.
                 advice=$({{ larder status || true; }} | grep -o "larder rebuild[^']*")
                 says {SERVING} answers y "$advice"
                 {AWAIT_FAILOVER}
@@ -224,7 +228,7 @@ class ThreeMachines(JobsTest):
                 {AWAIT_FAILOVER}
                 fill
 
-                # Long random keys make the index large enough to have a middle.
+                # Long random keys enlarge the index, so that the middle of its table has only records.
                 mkdir many
                 for i in $(seq 150); do echo $i >many/$(openssl rand -hex 50); done
                 larder sync many many/"""),
@@ -275,6 +279,8 @@ class ThreeMachines(JobsTest):
             on("store3", f"""
                 {START}
                 await 'echo separate | larder put separate'"""),
+
+            # A new index on store1 would lose their writes, so the commands refuse to make one.
             on("store1", """
                 refuses 'separate store.*add --allow-loss' larder rebuild --yes
                 refuses 'separate store.*add --allow-loss' larder restore --yes backup
