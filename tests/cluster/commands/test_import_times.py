@@ -5,10 +5,10 @@ the ETag of a multipart upload, with a "claim" in the header x-amz-larder-import
 header. The source is another larder, in which a claim has dated KEY back to OLD_DATE, 2020-01-02 03:04:05
 GMT. OLD_MS and OLD_ISO are the same time in other formats.
 
-put_at_source() writes to the source, and `self.s3` is the client of the destination. run_import() checks the command's
-exit `status` and the named rows of its summary, and returns the output. The row "kept" counts objects that
-were left alone because they had changed in the destination. relay() returns the URL of a proxy for the
-source, which passes each response's body through a function.
+put_at_source() writes to the source, and `self.s3` is the client of the destination. run_import() checks the
+command's exit `status` and the named rows of its summary, and returns the output. The row "kept" counts
+objects that were left alone because they had changed in the destination. relay() returns the URL of a proxy
+for the source, which passes each response's body through a function.
 """
 import hmac
 import itertools
@@ -30,6 +30,9 @@ CONTENT = b"".join(PARTS)
 KEY = "/home/ann/old"
 EARLIER_DATE = "Wed, 01 Jan 2020 00:00:00 GMT"
 VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+# These actions of a lifecycle rule expire an object from OLD_DATE at once, or only after centuries.
+DUE = days(30)
+NOT_DUE = days(90000)
 # The import prints these texts for what it could not carry over.
 NEW_TIMES = "the modification times of 1 object"
 RULES_OMITTED = "the lifecycle rules: larder's bucket already had objects"
@@ -46,13 +49,13 @@ class TimesTest(ImportTest):
     def setUp(self):
         self.source = endpoint_of(self.new_cluster(**with_endpoint(volumes=1)).master)
         self.put_at_source("/home")
-        self.give_old(KEY)
+        self.put_old_object_at_source(KEY)
 
-    def give_old(self, key, headers=None):
+    def put_old_object_at_source(self, key, headers=None):
         """Stores an object in the source as if it had been uploaded in PARTS, long ago."""
         self.put_at_source(key, CONTENT, import_claim(OLD_MS, PARTS) | (headers or {}))
 
-    def start_larder(self):
+    def start_destination(self):
         secret = Secret().options
         accounts = file_with("%s %s keys\n%s %s read,write /home/ann/\n" % (*ROOT, *ANN))
         self.cluster = self.start_s3_store("--credentials", accounts, *secret, account=ROOT, volumes=1,
@@ -62,11 +65,12 @@ class TimesTest(ImportTest):
     def native(self, method, path, body=None, headers=None, account=ROOT):
         return fetch(method, self.master_url + path, body, basic(account) | (headers or {}))
 
-    def assert_kept(self, key=KEY):
+    def assert_has_old_time_and_etag(self, key=KEY):
         headers = self.ok(self.s3.head(key)).headers
-        self.assertEqual((headers["last-modified"], headers["etag"]), (OLD_DATE, joined_etag(PARTS)))
+        self.assertEqual(headers["last-modified"], OLD_DATE)
+        self.assertEqual(headers["etag"], joined_etag(PARTS))
 
-    def assert_new(self, key):
+    def assert_has_new_time_and_etag(self, key):
         headers = self.ok(self.s3.head(key)).headers
         self.assertNotEqual(headers["last-modified"], OLD_DATE, key)
         self.assertNotEqual(headers["etag"], joined_etag(PARTS), key)
@@ -75,40 +79,43 @@ class TimesTest(ImportTest):
 class Times(TimesTest):
     def setUp(self):
         super().setUp()
-        self.start_larder()
+        self.start_destination()
 
     def test_every_way_to_read_shows_the_kept_time(self):
         self.run_import(copied=1)
-        self.assert_kept()
+        self.assert_has_old_time_and_etag()
         self.assertEqual(text(self.s3.get("/home"), "Contents/LastModified"), OLD_ISO)
         self.assertEqual(self.s3.get(KEY, partNumber=2).body, PARTS[1])
-        listed, = json.loads(self.native("GET", "/home/?list&sizes").body)["values"]
+        [listed] = json.loads(self.native("GET", "/home/?list&sizes").body)["values"]
         self.assertEqual(listed["time"], OLD_MS)
 
         # The native API redirects to a volume server.
         headers = self.ok(self.native("GET", KEY)).headers
         self.assertIn("larder-volume", headers["server"])
         self.assertEqual(headers["last-modified"], OLD_DATE)
-        self.expect(self.native("GET", KEY, None, {"If-Modified-Since": OLD_DATE}), 304)
+        self.expect(self.native("GET", KEY, headers={"If-Modified-Since": OLD_DATE}), 304)
 
     def test_a_write_is_judged_by_the_kept_time(self):
         self.run_import(copied=1)
         self.expect(self.s3.put(KEY, b"new", {"If-Unmodified-Since": EARLIER_DATE}), 412)
         self.ok(self.s3.put(KEY, b"new", {"If-Unmodified-Since": OLD_DATE}))
 
-        self.assert_new(KEY)
+        self.assert_has_new_time_and_etag(KEY)
         self.expect(self.s3.put(KEY, b"newer", {"If-Unmodified-Since": OLD_DATE}), 412)
 
     def test_a_future_time_is_not_kept(self):
-        future_ms = int(time.time() + 86400) * 1000
-        response = self.ok(self.s3.put(self.bucket + "/k", b"x", import_claim(future_ms)))
+        tomorrow_ms = int(time.time() + 24 * 60 * 60) * 1000
+
+        response = self.ok(self.s3.put(self.bucket + "/k", b"x", import_claim(tomorrow_ms)))
         self.assertNotIn("larder-modified", response.headers)
         # Only a request with the import's header is told a kept time, so this HEAD has a dummy claim.
-        self.assertNotIn("larder-modified", self.s3.head(self.bucket + "/k", import_claim(0)).headers)
+        response = self.ok(self.s3.head(self.bucket + "/k", import_claim(modified_ms=0)))
+        self.assertNotIn("larder-modified", response.headers)
 
     def test_the_same_bytes_with_a_new_time_are_copied_again(self):
         self.run_import(copied=1)
-        self.put_at_source(KEY, CONTENT, import_claim(OLD_MS + 5000, PARTS))
+        five_seconds_later = OLD_MS + 5000
+        self.put_at_source(KEY, CONTENT, import_claim(five_seconds_later, PARTS))
 
         self.run_import(copied=1)
         self.assertEqual(self.s3.head(KEY).headers["last-modified"], "Thu, 02 Jan 2020 03:04:10 GMT")
@@ -120,6 +127,7 @@ class Times(TimesTest):
         self.ok(self.s3.put(KEY, b"my own"))
         self.run_import("--overwrite", copied=1)
 
+        # The listing has the newest version first, and orders the versions by the time of their writes.
         imported, own = json.loads(self.native("GET", "/home/?list&versions").body)["versions"]
         self.assertGreater(imported["time"], own["time"])
 
@@ -144,12 +152,13 @@ class Times(TimesTest):
         self.expect(ann.copy(KEY, "/home/ann/claimed", claim), 501)
         self.expect(ann.post("/home/ann/claimed", None, claim, uploads=""), 501)
         self.expect(self.post_form("ann/claimed", claim), 403, 501)
-        self.expect(self.native("PUT", "/home/ann/claimed", CONTENT, claim, ANN), 501)
+        self.expect(self.native("PUT", "/home/ann/claimed", CONTENT, claim, account=ANN), 501)
         self.expect(self.s3.head("/home/ann/claimed"), 404)
 
         # Nobody can pass the claim off as part of a URL that an administrator has signed.
-        signed = self.s3.request_head("PUT", "/home/ann/claimed", expires=60).split()[1].decode()
-        self.expect(fetch("PUT", f"http://{self.s3.host}{signed}", CONTENT, claim), 403)
+        request = self.s3.request_head("PUT", "/home/ann/claimed", expires=60).decode()
+        _method, signed_path, *_ = request.split()
+        self.expect(fetch("PUT", f"http://{self.s3.host}{signed_path}", CONTENT, claim), 403)
 
         # The stored headers themselves are ignored, and no copy inherits them.
         self.ok(ann.put("/home/ann/put", CONTENT, forged))
@@ -159,47 +168,57 @@ class Times(TimesTest):
         self.ok(ann.put("/home/ann/parts", CONTENT, forged, uploadId=upload, partNumber=1))
         self.ok(ann.complete("/home/ann/parts", upload, [CONTENT], forged))
         self.expect(self.post_form("ann/form", forged), 204)
-        self.expect(self.native("PUT", "/home/ann/native", CONTENT, forged, ANN), 201)
-        self.expect(self.native("PUT", f"/home/ann/native-copy?from={KEY}", b"", forged, ANN), 201)
+        self.expect(self.native("PUT", "/home/ann/native", CONTENT, forged, account=ANN), 201)
+        self.expect(self.native("PUT", f"/home/ann/native-copy?from={KEY}", b"", forged, account=ANN), 201)
         for name in "put", "copy", "replaced", "parts", "form", "native", "native-copy":
-            self.assert_new("/home/ann/" + name)
+            self.assert_has_new_time_and_etag("/home/ann/" + name)
 
     def test_a_policy_that_allows_everything_cannot_choose_a_time(self):
-        app = ("app", "the-secret-of-app")
-        run_larder("key", "add", app[0], "--policy", "readwrite", "--import-secret", "-", data=app[1],
+        secret_key = "the-secret-of-app"
+        run_larder("key", "add", "app", "--policy", "readwrite", "--import-secret", "-", data=secret_key,
                    env=self.environment())
+        app = endpoint_of(self.cluster.master, account=("app", secret_key))
         self.ok(self.s3.put("/home"))
 
-        self.ok(endpoint_of(self.cluster.master, account=app).put(KEY, CONTENT, import_claim(OLD_MS, PARTS)))
-        self.assert_new(KEY)
+        self.ok(app.put(KEY, CONTENT, import_claim(OLD_MS, PARTS)))
 
-    def post_form(self, name, more):
-        """Uploads CONTENT as ann with a signed browser form that has the further fields `more`."""
-        conditions = [{"bucket": "home"}, {"key": name}, *({field: value} for field, value in more.items())]
+        self.assert_has_new_time_and_etag(KEY)
+
+    def post_form(self, name, extra_fields):
+        """Uploads CONTENT as ann with a signed browser form."""
+        access_key, secret_key = ANN
+        conditions = [{"bucket": "home"}, {"key": name}]
+        conditions += [{field: value} for field, value in extra_fields.items()]
         policy = b64(json.dumps({"expiration": "2100-01-01T00:00:00Z", "conditions": conditions}).encode())
-        signature = b64(hmac.digest(ANN[1].encode(), policy.encode(), "sha1"))
-        fields = {"key": name, "AWSAccessKeyId": ANN[0], "policy": policy, "signature": signature, **more}
-        words = [word for field in fields.items() for word in ("--form-string", "=".join(field))]
-        return curl(*words, "-F", "file=@-", f"http://{self.s3.host}/home", data=CONTENT)
+        signature = b64(hmac.digest(secret_key.encode(), policy.encode(), "sha1"))
+        fields = {"key": name, "AWSAccessKeyId": access_key, "policy": policy, "signature": signature}
+
+        curl_options = []
+        for field, value in (fields | extra_fields).items():
+            curl_options += ["--form-string", f"{field}={value}"]
+        return curl(*curl_options, "-F", "file=@-", f"http://{self.s3.host}/home", data=CONTENT)
 
 
 class Expiry(TimesTest):
     def setUp(self):
         super().setUp()
-        self.start_larder()
+        self.start_destination()
 
     def test_a_rule_that_only_larder_has_stops_the_import(self):
         self.ok(self.s3.put("/home"))
-        self.ok(self.s3.put("/home", rules(tidy=days(30)), lifecycle=""))
-        for options in ["--dry-run"], []:
-            self.assertIn(f"rule 'tidy' would delete {KEY}", self.run_import(*options, status=1, copied=0))
+        self.ok(self.s3.put("/home", rules(tidy=DUE), lifecycle=""))
+
+        warning = f"rule 'tidy' would delete {KEY}"
+        self.assertIn(warning, self.run_import("--dry-run", status=1, copied=0))
+        self.assertIn(warning, self.run_import(status=1, copied=0))
         self.expect(self.s3.head(KEY), 404)
 
-        self.put_at_source("/home", rules(archive=days(90000)), lifecycle="")
+        # With --replace-settings, the source's harmless rule replaces that rule, and the object arrives.
+        self.put_at_source("/home", rules(archive=NOT_DUE), lifecycle="")
         output = self.run_import("--replace-settings", copied=1)
         self.assertIn("removed the lifecycle rules of /home/", output)
         self.assertEqual(text(self.s3.get("/home", lifecycle=""), "Rule/ID"), "archive")
-        self.assert_kept()
+        self.assert_has_old_time_and_etag()
 
     def test_a_bucket_with_old_versions_of_its_own_does_not_get_the_rules(self):
         self.put_at_source("/home", rules(tidy=noncurrent(NoncurrentDays=1)), lifecycle="")
@@ -213,7 +232,7 @@ class Expiry(TimesTest):
 
     def test_an_expiry_must_leave_the_old_version_that_the_source_would_keep(self):
         self.put_at_source("/home", VERSIONING, versioning="")
-        self.put_at_source("/home", rules(tidy=days(90000)), lifecycle="")
+        self.put_at_source("/home", rules(tidy=NOT_DUE), lifecycle="")
         self.ok(self.s3.put("/home"))
         self.ok(self.s3.put("/home", VERSIONING.replace(b"Enabled", b"Suspended"), versioning=""))
 
@@ -227,14 +246,16 @@ class Expiry(TimesTest):
 
     def test_the_rules_wait_for_a_complete_comparison(self):
         self.run_import(copied=1)
-        self.put_at_source("/home", rules(tidy=days(90000)), lifecycle="")
+        self.put_at_source("/home", rules(tidy=NOT_DUE), lifecycle="")
         self.ok(self.s3.put("/home/own", b"my own"))
         listings = itertools.count(1)  # The import's third listing of the source is its final comparison.
 
         def break_comparison(request, body):
             is_comparison = "list-type=2" in request and next(listings) > 2
             return b"?" * len(body) if is_comparison else body
-        self.assertIn(RULES_OMITTED, self.run_import(status=1, url=self.relay(break_comparison)))
+
+        output = self.run_import(status=1, url=self.relay(break_comparison))
+        self.assertIn(RULES_OMITTED, output)
         self.expect(self.s3.get("/home", lifecycle=""), 404)
 
         # A bucket that has only imported objects gets the rules, as after an interrupted import.
@@ -256,16 +277,16 @@ class Expiry(TimesTest):
 
     def test_an_expiry_is_not_taken_for_a_deletion(self):
         self.put_at_source("/home", VERSIONING, versioning="")
-        self.give_old("/home/deleted")
+        self.put_old_object_at_source("/home/deleted")
         self.run_import(copied=2)
         self.expect(self.s3.delete("/home/deleted"), 204)
-        self.ok(self.s3.put("/home", rules(tidy=days(30)), lifecycle=""))
+        self.ok(self.s3.put("/home", rules(tidy=DUE), lifecycle=""))
         wait_for("the object expires", lambda: self.s3.head(KEY).status == 404)
 
         # The import removes the rule, and copies the expired KEY again. The user's deletion stands.
         output = self.run_import("--replace-settings", status=1, copied=1, kept=1)
         self.assertIn("kept /home/deleted: it was deleted in larder", output)
-        self.assert_kept()
+        self.assert_has_old_time_and_etag()
 
 
 class EarlierRelease(TimesTest):
@@ -277,25 +298,25 @@ class EarlierRelease(TimesTest):
         self.cluster = self.new_cluster(**with_endpoint(volumes=1, start=False))
         self.master_url = self.cluster.url
 
-    def run_servers(self, master=BIN, volume=BIN):
-        cluster = self.cluster
-        cluster.client.close()
-        for server, programs in (cluster.master, master), (cluster.volumes[0], volume):
+    def restart_servers(self, *, master, volume):
+        """The arguments are directories of programs: `self.earlier`, or BIN for the current release."""
+        self.cluster.client.close()
+        for server, programs in (self.cluster.master, master), (self.cluster.volumes[0], volume):
             server.stop()
             server.argv = from_release(programs, server.argv)
-        start_together(cluster.volumes)
-        cluster.start_master()
-        self.s3 = endpoint_of(cluster.master)
+        start_together(self.cluster.volumes)
+        self.cluster.start_master()
+        self.s3 = endpoint_of(self.cluster.master)
 
-    def test_an_earlier_master_keeps_neither(self):
-        self.run_servers(master=self.earlier)
+    def test_an_earlier_master_keeps_neither_the_time_nor_the_etag(self):
+        self.restart_servers(master=self.earlier, volume=BIN)
         output = self.run_import(copied=1)
         self.assertIn(NEW_TIMES, output)
         self.assertIn("the ETags of 1 ", output)
-        self.assert_new(KEY)
+        self.assert_has_new_time_and_etag(KEY)
 
     def test_an_earlier_volume_keeps_only_the_etag(self):
-        self.run_servers(volume=self.earlier)
+        self.restart_servers(master=BIN, volume=self.earlier)
         self.assertIn(NEW_TIMES, self.run_import(copied=1))
 
         headers = self.s3.head(KEY).headers
@@ -304,22 +325,22 @@ class EarlierRelease(TimesTest):
 
     def test_earlier_imports_are_not_duplicated(self):
         self.put_at_source("/vault", b"", WITH_LOCK)
-        self.give_old("/vault/locked", LOCK)
-        self.run_servers(self.earlier, self.earlier)
+        self.put_old_object_at_source("/vault/locked", LOCK)
+        self.restart_servers(master=self.earlier, volume=self.earlier)
         self.run_import("vault", programs=self.earlier, copied=1)
 
-        self.run_servers()
+        self.restart_servers(master=BIN, volume=BIN)
         self.assertIn(NEW_TIMES, self.run_import("vault", copied=0, updated=0, unchanged=1))
         self.assertEqual(len(self.versions("/vault")), 1)
         self.assertEqual(self.s3.head("/vault/locked").headers["etag"], etag(CONTENT))
 
     def test_a_kept_time_survives_a_return_to_the_earlier_release(self):
-        self.run_servers()
+        self.restart_servers(master=BIN, volume=BIN)
         self.run_import(copied=1)
 
-        self.run_servers(self.earlier, self.earlier)
+        self.restart_servers(master=self.earlier, volume=self.earlier)
         self.assert_arrived(KEY)
         self.run_import(programs=self.earlier, copied=0, unchanged=1)
 
-        self.run_servers()
-        self.assert_kept()
+        self.restart_servers(master=BIN, volume=BIN)
+        self.assert_has_old_time_and_etag()
