@@ -372,8 +372,7 @@ class Sharded(SettingsTest, ShardsTest):
         self.assert_tags({"before": "join"}, first_s3)
         self.assert_tags({"before": "join"}, second_s3)
 
-        # While a shard is down, the settings can be read but not changed. The object lets the first shard
-        # know that the bucket exists.
+        # While a shard is down, the settings can be read but not changed.
         self.ok(self.s3.put(store.key_of(store.master, bucket_of_first + "/k"), b"v"))
         second.stop()
         wait_for_log(store.master, "event=down")

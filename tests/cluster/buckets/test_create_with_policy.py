@@ -47,7 +47,7 @@ RIVALS = 6  # This many requests compete for one change.
 
 
 def policy(bucket, prefix=""):
-    """Returns a policy that lets everyone read below the prefix. Prefixes tell the policies apart."""
+    """Returns a policy that lets everyone read below the prefix. Prefixes tell policies apart."""
     statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:GetObject",
                  "Resource": f"arn:aws:s3:::{bucket.removeprefix('/')}/{prefix}*"}
     return json.dumps({"Version": "2012-10-17", "Statement": [statement]}).encode()
