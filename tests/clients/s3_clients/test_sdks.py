@@ -35,13 +35,17 @@ STORED = {"small": SMALL, "empty": b"", "odd/a b+c%20&ü": SMALL, "copy": SMALL,
 
 
 class SdkCases:
-    """A subclass has LANGUAGE, the TOOLCHAIN to install, and MORE, the objects that only its program stores.
+    """The tests that every SDK must pass. A subclass provides these members:
 
-    ENCRYPTED names the objects that the program stores with an encryption key. build() returns the program's
-    command line, and trust() makes the program accept a CA.
+    LANGUAGE        the name of the SDK's directory
+    TOOLCHAIN       what a user must install to get the SDK
+    EXTRA_OBJECTS   the objects that only this program stores
+    ENCRYPTED       the keys of the objects that the program stores with an encryption key
+    build()         returns the program's command line
+    trust()         makes the program accept a CA
     """
 
-    MORE = {}
+    EXTRA_OBJECTS = {}
     ENCRYPTED = ["keyed"]
 
     def setUp(self):
@@ -63,59 +67,79 @@ class SdkCases:
         except AssertionError as failure:
             raise AssertionError(f"{failure}\n{(self.sdk / 'versions').read_text()}") from None
 
-    def run_against(self, machine):
+    def run_program_and_check_objects(self, machine):
         (self.home / "small").write_bytes(SMALL)
         (self.home / "large").write_bytes(LARGE)
+
+        # ROOT is the administrator's access key and secret key.
         self.run_with_sdk(*self.command, machine.settings["s3"], REGION, *ROOT)
-        stored, s3 = STORED | self.MORE, machine.s3()
-        self.assertEqual(texts(s3.get("/bucket"), "Contents/Key"), sorted(stored))
-        for key, data in stored.items():
+
+        # The bucket has exactly the expected objects, and the native API returns them intact.
+        s3 = machine.s3()
+        expected = STORED | self.EXTRA_OBJECTS
+        self.assertEqual(texts(s3.get("/bucket"), "Contents/Key"), sorted(expected))
+        for key, data in expected.items():
             response = self.expect(machine.request("GET", "/bucket/" + quote(key)), 200)
             self.assertTrue(response.body == data, key + " differs")
+
+        # The program has uploaded "small" with a type and metadata, which its copy keeps. "aws-chunked" only
+        # describes the framing of the upload, and must not be stored.
         for key in "small", "copy":
             headers = s3.head("/bucket/" + key).headers
-            self.assertEqual((headers["content-type"], headers["x-amz-meta-colour"]), ("text/x-test", "blue"))
+            self.assertEqual(headers["content-type"], "text/x-test")
+            self.assertEqual(headers["x-amz-meta-colour"], "blue")
             self.assertNotIn("aws-chunked", headers.get("content-encoding", ""))
-        for key in filter(lambda key: stored[key] is LARGE, stored):
-            self.assertIn("-", s3.head("/bucket/" + key).headers["etag"], key + " was not a multipart upload")
 
-    def test_without_tls(self):
+        large_keys = [key for key, data in expected.items() if data is LARGE]
+        for key in large_keys:
+            self.assert_multipart_etag(s3.head("/bucket/" + key), key)
+
+    def assert_multipart_etag(self, response, key):
+        """The ETag of a multipart upload ends in a hyphen and the number of parts."""
+        self.assertIn("-", response.headers["etag"], key + " was not a multipart upload")
+
+    def test_the_sdk_works_without_tls(self):
         machine = self.machine()
         machine.start("data", *credentials(self))
         self.assertRegex(machine.settings["s3"], "^http://")
-        self.run_against(machine)
 
-    def test_with_tls(self):
+        self.run_program_and_check_objects(machine)
+
+    def test_the_sdk_works_with_tls(self):
         machine = self.machine()
         machine.start("data", "--tls", *credentials(self))
         self.assertRegex(machine.settings["s3"], "^https://")
         self.trust(machine.settings["tls-ca"])
-        self.run_against(machine)
 
-    def test_an_encryption_key_and_conditions(self):
+        self.run_program_and_check_objects(machine)
+
+    def test_transfer_managers_work_with_an_encryption_key_and_conditions(self):
         machine = self.machine()
         machine.start("data", "--tls", "--client-keys", *credentials(self))
         self.trust(machine.settings["tls-ca"])
-        s3, data = machine.s3(), LARGE[:17 * MIB]
+        s3 = machine.s3()
         self.expect(s3.put("/bucket"), 200)
-        wait_for("the store accepts keys", lambda: s3.put("/bucket/probe", b"", sse_c_headers()).status == 200)
+        wait_for("the store accepts encryption keys",
+                 lambda: s3.put("/bucket/probe", b"", sse_c_headers()).status == 200)
+
+        data = LARGE[:17 * MIB]
         (self.home / "small").write_bytes(SMALL)
         (self.home / "large").write_bytes(data)
 
-        # sse_c_headers() returns the three headers of SSE-C: the algorithm, the key and its MD5.
-        _, key, key_md5 = sse_c_headers().values()
-        self.run_with_sdk(*self.command, machine.settings["s3"], REGION, *ROOT, key, key_md5)
+        _algorithm, encryption_key, key_md5 = sse_c_headers().values()
+        self.run_with_sdk(*self.command, machine.settings["s3"], REGION, *ROOT, encryption_key, key_md5)
 
-        for name in self.ENCRYPTED:
-            response = self.expect(s3.get("/bucket/" + name, sse_c_headers()), 200)
-            self.assertTrue(response.body == data, name + " differs")
-            self.assertIn("-", response.headers["etag"], name + " was not a multipart upload")
+        for key in self.ENCRYPTED:
+            response = self.expect(s3.get("/bucket/" + key, sse_c_headers()), 200)
+            self.assertTrue(response.body == data, key + " differs")
+            self.assert_multipart_etag(response, key)
 
 
 class Java(SdkCases, NetworkTest):
-    LANGUAGE, TOOLCHAIN = "java", "a JDK 17 or later and Maven"
-    MORE = {"large-copy": LARGE, "async": SMALL, "iceberg/small": SMALL, "iceberg/large": LARGE,
-            "crt": LARGE, "crt-copy": LARGE}
+    LANGUAGE = "java"
+    TOOLCHAIN = "a JDK 17 or later and Maven"
+    EXTRA_OBJECTS = {"large-copy": LARGE, "async": SMALL, "iceberg/small": SMALL, "iceberg/large": LARGE,
+                     "crt": LARGE, "crt-copy": LARGE}
     ENCRYPTED = ["keyed", "keyed-copy", "crt", "crt-copy"]
 
     def build(self):
@@ -126,18 +150,21 @@ class Java(SdkCases, NetworkTest):
     def trust(self, ca):
         self.run_with_sdk("keytool", "-importcert", "-noprompt", "-file", ca, "-keystore", "trusted.p12",
                           "-storepass", "changeit")
-        self.command[1:1] = ["-Djavax.net.ssl.trustStore=trusted.p12",
-                             "-Djavax.net.ssl.trustStorePassword=changeit"]
+        java, *arguments = self.command
+        self.command = [java, "-Djavax.net.ssl.trustStore=trusted.p12",
+                        "-Djavax.net.ssl.trustStorePassword=changeit", *arguments]
 
-    def test_without_credentials(self):
+    def test_the_sdk_works_with_a_store_without_credentials(self):
         """tools/start.sh starts such a store, which accepts any access key."""
         machine = self.machine()
         machine.start("data")
-        self.run_against(machine)
+
+        self.run_program_and_check_objects(machine)
 
 
 class Go(SdkCases, NetworkTest):
-    LANGUAGE, TOOLCHAIN = "go", "Go"
+    LANGUAGE = "go"
+    TOOLCHAIN = "Go"
 
     def build(self):
         for source in self.sdk / "go.mod", self.sdk / "go.sum", PROGRAMS / "sdk.go":
@@ -151,7 +178,8 @@ class Go(SdkCases, NetworkTest):
 
 
 class JavaScript(SdkCases, NetworkTest):
-    LANGUAGE, TOOLCHAIN = "javascript", "Node.js 20 or later and npm"
+    LANGUAGE = "javascript"
+    TOOLCHAIN = "Node.js 20 or later and npm"
 
     def build(self):
         self.env["NODE_PATH"] = str(self.sdk / "node_modules")
@@ -162,8 +190,9 @@ class JavaScript(SdkCases, NetworkTest):
 
 
 class Python(SdkCases, NetworkTest):
-    LANGUAGE, TOOLCHAIN = "python", "python3-venv"
-    MORE = {"large-copy": LARGE}
+    LANGUAGE = "python"
+    TOOLCHAIN = "python3-venv"
+    EXTRA_OBJECTS = {"large-copy": LARGE}
     ENCRYPTED = ["keyed", "keyed-copy"]
 
     def build(self):

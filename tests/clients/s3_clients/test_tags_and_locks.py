@@ -1,4 +1,7 @@
-"""Object tags and object lock, with boto3 and aws."""
+"""Object tags and object lock, with boto3 and aws.
+
+Each test has an empty bucket with object lock, and so with versioning. `self.target` names a key in it.
+"""
 import datetime
 
 from client_store import ClientTest
@@ -6,8 +9,8 @@ from client_store import ClientTest
 from botocore.exceptions import ClientError  # `client_store` puts it on the path.
 
 
-def year(number):
-    return datetime.datetime(number, 1, 1, tzinfo=datetime.timezone.utc)
+def start_of(year):
+    return datetime.datetime(year, 1, 1, tzinfo=datetime.timezone.utc)
 
 
 class TagsAndLocks(ClientTest):
@@ -15,61 +18,85 @@ class TagsAndLocks(ClientTest):
         super().setUp()
         self.s3 = self.cluster.boto3()
         self.s3.create_bucket(Bucket=self.bucket, ObjectLockEnabledForBucket=True)
-        self.key = {"Bucket": self.bucket, "Key": "key"}
+        self.target = {"Bucket": self.bucket, "Key": "key"}
 
-    def test_tags(self):
-        first = self.s3.put_object(**self.key, Body=b"1", Tagging="b=x+y&a")["VersionId"]
-        self.s3.put_object(**self.key, Body=b"2")
-        self.assertEqual(self.s3.get_object_tagging(**self.key, VersionId=first)["TagSet"],
-                         [{"Key": "a", "Value": ""}, {"Key": "b", "Value": "x y"}])
+    def tags(self, **version):
+        return self.s3.get_object_tagging(**self.target, **version)["TagSet"]
 
-        # The tags of an old version can be replaced and deleted, without affecting the current one.
-        tags = [{"Key": "größe", "Value": "1+1=2"}]
-        changed = self.s3.put_object_tagging(**self.key, VersionId=first, Tagging={"TagSet": tags})
-        self.assertEqual(changed["VersionId"], first)
-        self.assertEqual(self.s3.get_object_tagging(**self.key, VersionId=first)["TagSet"], tags)
-        self.assertEqual(self.s3.get_object(**self.key, VersionId=first)["TagCount"], 1)
-        self.assertEqual(self.s3.get_object_tagging(**self.key)["TagSet"], [])
-        self.s3.delete_object_tagging(**self.key, VersionId=first)
-        self.assertNotIn("TagCount", self.s3.get_object(**self.key, VersionId=first))
+    def test_the_tags_of_an_old_version_are_read_replaced_and_deleted(self):
+        old = self.s3.put_object(**self.target, Body=b"1", Tagging="b=x+y&a")["VersionId"]
+        self.s3.put_object(**self.target, Body=b"2")
+        self.assertEqual(self.tags(VersionId=old), [{"Key": "a", "Value": ""}, {"Key": "b", "Value": "x y"}])
 
-    def test_locks(self):
+        new_tags = [{"Key": "größe", "Value": "1+1=2"}]
+        response = self.s3.put_object_tagging(**self.target, VersionId=old, Tagging={"TagSet": new_tags})
+        self.assertEqual(response["VersionId"], old)
+        self.assertEqual(self.tags(VersionId=old), new_tags)
+        self.assertEqual(self.s3.get_object(**self.target, VersionId=old)["TagCount"], 1)
+        self.assertEqual(self.tags(), [], "the current version must not get the tags")
+
+        self.s3.delete_object_tagging(**self.target, VersionId=old)
+        self.assertNotIn("TagCount", self.s3.get_object(**self.target, VersionId=old))
+
+    def set_default_retention_of_a_year(self):
         configuration = {"ObjectLockEnabled": "Enabled",
                          "Rule": {"DefaultRetention": {"Mode": "GOVERNANCE", "Years": 1}}}
         self.s3.put_object_lock_configuration(Bucket=self.bucket, ObjectLockConfiguration=configuration)
-        self.assertEqual(self.s3.get_object_lock_configuration(Bucket=self.bucket)["ObjectLockConfiguration"],
-                         configuration)
+        return configuration
 
-        # An upload sets a lock, and the retention can be extended.
-        version = self.s3.put_object(**self.key, Body=b"1", ObjectLockMode="GOVERNANCE",
-                                     ObjectLockRetainUntilDate=year(2140),
-                                     ObjectLockLegalHoldStatus="ON")["VersionId"]
-        head = self.s3.head_object(**self.key)
-        lock = [head["ObjectLock" + name] for name in ("Mode", "RetainUntilDate", "LegalHoldStatus")]
-        self.assertEqual(lock, ["GOVERNANCE", year(2140), "ON"])
-        retention = {"Mode": "GOVERNANCE", "RetainUntilDate": year(2141)}
-        self.s3.put_object_retention(**self.key, Retention=retention)
-        self.assertEqual(self.s3.get_object_retention(**self.key)["Retention"], retention)
+    def put_with_legal_hold(self, retain_until):
+        """Uploads with a legal hold and a retention in governance mode, and returns the version ID."""
+        response = self.s3.put_object(**self.target, Body=b"1", ObjectLockMode="GOVERNANCE",
+                                      ObjectLockRetainUntilDate=retain_until, ObjectLockLegalHoldStatus="ON")
+        return response["VersionId"]
+
+    def test_a_default_retention_is_stored(self):
+        configuration = self.set_default_retention_of_a_year()
+
+        response = self.s3.get_object_lock_configuration(Bucket=self.bucket)
+        self.assertEqual(response["ObjectLockConfiguration"], configuration)
+
+    def test_the_lock_of_an_upload_overrides_the_default_and_can_be_extended(self):
+        self.set_default_retention_of_a_year()
+
+        self.put_with_legal_hold(retain_until=start_of(2140))
+        head = self.s3.head_object(**self.target)
+        self.assertEqual(head["ObjectLockMode"], "GOVERNANCE")
+        self.assertEqual(head["ObjectLockRetainUntilDate"], start_of(2140))
+        self.assertEqual(head["ObjectLockLegalHoldStatus"], "ON")
+
+        longer = {"Mode": "GOVERNANCE", "RetainUntilDate": start_of(2141)}
+        self.s3.put_object_retention(**self.target, Retention=longer)
+        self.assertEqual(self.s3.get_object_retention(**self.target)["Retention"], longer)
+
+    def test_a_deletion_needs_the_legal_hold_lifted_and_the_retention_bypassed(self):
+        version = self.put_with_legal_hold(retain_until=start_of(2140))
 
         # A legal hold cannot be bypassed.
         with self.assertRaisesRegex(ClientError, "AccessDenied.*legal hold"):
-            self.s3.delete_object(**self.key, VersionId=version, BypassGovernanceRetention=True)
-        self.s3.put_object_legal_hold(**self.key, LegalHold={"Status": "OFF"})
-        self.assertEqual(self.s3.get_object_legal_hold(**self.key)["LegalHold"], {"Status": "OFF"})
+            self.s3.delete_object(**self.target, VersionId=version, BypassGovernanceRetention=True)
+        self.s3.put_object_legal_hold(**self.target, LegalHold={"Status": "OFF"})
+        self.assertEqual(self.s3.get_object_legal_hold(**self.target)["LegalHold"], {"Status": "OFF"})
 
-        # Without the hold, the version can be deleted, but only by bypassing the retention.
+        # Without the hold, the retention still protects the version.
         batch = {"Bucket": self.bucket, "Delete": {"Objects": [{"Key": "key", "VersionId": version}]}}
-        (error,) = self.s3.delete_objects(**batch)["Errors"]
-        self.assertEqual((error["Code"], error["VersionId"]), ("AccessDenied", version))
-        self.assertNotIn("Errors", self.s3.delete_objects(**batch, BypassGovernanceRetention=True))
+        [error] = self.s3.delete_objects(**batch)["Errors"]
+        self.assertEqual(error["Code"], "AccessDenied")
+        self.assertEqual(error["VersionId"], version)
+
+        response = self.s3.delete_objects(**batch, BypassGovernanceRetention=True)
+        self.assertNotIn("Errors", response)
         self.assertNotIn("Versions", self.s3.list_object_versions(Bucket=self.bucket))
 
-    def test_aws(self):
+    def test_aws_sets_tags_and_a_retention(self):
         def s3api(command, *options):
             return self.run_client("aws", "s3api", command, "--bucket", self.bucket, "--key", "key", *options)
 
-        self.s3.put_object(**self.key, Body=b"1")
+        self.s3.put_object(**self.target, Body=b"1")
+
         s3api("put-object-tagging", "--tagging", "TagSet=[{Key=kind,Value=daily}]")
         s3api("put-object-retention", "--retention", "Mode=COMPLIANCE,RetainUntilDate=2140-01-01")
-        got = s3api("get-object", "file").json()
-        self.assertEqual((got["TagCount"], got["ObjectLockMode"]), (1, "COMPLIANCE"))
+
+        details = s3api("get-object", "file").json()
+        self.assertEqual(details["TagCount"], 1)
+        self.assertEqual(details["ObjectLockMode"], "COMPLIANCE")
