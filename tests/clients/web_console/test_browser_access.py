@@ -5,18 +5,21 @@ from console import Console
 from console_user import User
 from s3 import endpoint_of, with_endpoint
 
-SECRET, ROOT = Secret().options, ("root", "root-secret")
+SECRET = Secret().options  # The servers share this cluster secret.
+ROOT = ("root", "root-secret")
 
 
 class AccessTest(BrowserCase):
     OPTIONS = with_endpoint("--credentials", file_with("root root-secret keys\n"), *SECRET,
                             volume_options=SECRET, volumes=1, subvolumes=1)
 
-    def test_ticking_a_built_in_policy(self):
+    def test_a_policy_that_widens_a_bucket_limit_needs_confirmation(self):
         self.console = self.enterContext(Console(self.cluster, "--login"))
-        endpoint_of(self.cluster.master, account=ROOT).put("/payroll")
-        User(self.console, *ROOT).post("/add-access-key", name="app", permissions="read", buckets="photos")
-        self.sign_in(*ROOT, "Sign out")
+        s3 = endpoint_of(self.cluster.master, account=ROOT)
+        self.expect(s3.put("/payroll"), 200)
+        root = User(self.console, *ROOT)  # This client posts the console's forms without a browser.
+        root.post("/add-access-key", name="app", permissions="read", buckets="photos")
+        self.sign_in(*ROOT, then="Sign out")
 
         # The access key app is limited to the bucket photos, but the policy readonly covers all buckets.
         self.click("nav [href='/access-keys']")

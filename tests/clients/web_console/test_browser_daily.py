@@ -1,8 +1,8 @@
 """The console's daily work in Chromium: buckets, access keys, an object's page, selections and restores.
 
-element(), click() and type() wait for the element with a CSS selector. wait_for_text() waits for a text, choose()
-activates a control with the keyboard, and value() evaluates JavaScript, in which an element's ID is also a
-variable.
+Each test begins signed in as root. element(), click() and type() wait for the element with a CSS selector.
+browser.choose() activates a control with the keyboard, and browser.value() evaluates JavaScript, in which an
+element's ID is also a variable. A keyword of the S3 client is a query parameter, so cors="" sends ?cors.
 """
 import base64
 import re
@@ -24,6 +24,7 @@ ODD = "<img src=x onerror=alert(1)> \"it's\" 100%41 & 日本"
 # This is a GIF image of one pixel.
 PIXEL = base64.b64decode("R0lGODlhAQABAIAAAAAAAP///yH5BAEAAAAALAAAAAABAAEAAAIBRAA7")
 SCRIPT = "<script>document.title = 'ran'</script>"
+PHONE_WIDTH = 340
 
 
 class DailyWorkTest(BrowserCase):
@@ -38,7 +39,7 @@ class DailyWorkTest(BrowserCase):
 
     def setUp(self):
         self.browser.do("goog/cdp/execute", cmd="Network.clearBrowserCookies", params={})
-        self.sign_in("root", "root-secret", "Sign out")
+        self.sign_in("root", "root-secret", then="Sign out")
 
     def open(self, path, **query):
         self.browser.do("url", url=f"{self.console.url}{path}?{urllib.parse.urlencode(query)}")
@@ -59,10 +60,15 @@ class DailyWorkTest(BrowserCase):
         self.expect(self.cluster.put(key, body, **ROOT, **headers), 201)
 
     def content(self, key):
+        """Returns None if the object cannot be read."""
         response = self.cluster.get(key, **ROOT)
         return response.body if response.status == 200 else None
 
-    def versioned_bucket(self, bucket):
+    def assert_no_image_was_injected(self):
+        """The page would have an image if it had treated ODD as HTML."""
+        self.assertIsNone(self.browser.value("document.querySelector('main img')"))
+
+    def create_versioned_bucket(self, bucket):
         self.expect(self.s3.put(bucket), 200)
         self.expect(self.s3.put(bucket, b"<VersioningConfiguration><Status>Enabled</Status>"
                                         b"</VersioningConfiguration>", versioning=""), 200)
@@ -78,8 +84,9 @@ class DailyWorkTest(BrowserCase):
         self.click("#settings button")
         self.browser.wait_for_text("The settings were saved")
 
-    def test_a_newcomers_first_day(self):
+    def test_a_newcomer_sets_up_buckets_restores_a_folder_and_shares_an_object(self):
         browser = self.browser
+
         # Create a private bucket with versioning, a quota and an expiry.
         self.create_bucket("invoices")
         self.click("[name=versioning] [value=on]")
@@ -107,9 +114,9 @@ class DailyWorkTest(BrowserCase):
         self.assertEqual(endpoint_of(self.cluster.master).get("/website/index.html").body, b"hello")
         self.click("nav [href='/buckets']")
         browser.wait_for_text("of 10")
-        row = "document.getElementById('bucket:%s').innerText"
-        self.assertRegex(browser.value(row % "invoices"), r"(?s)versioned.*of 10\sGiB.*private")
-        self.assertIn("public", browser.value(row % "website"))
+        self.assertRegex(browser.value("document.getElementById('bucket:invoices').innerText"),
+                         r"(?s)versioned.*of 10\sGiB.*private")
+        self.assertIn("public", browser.value("document.getElementById('bucket:website').innerText"))
 
         # Delete a folder, and restore it.
         self.click("[href='/keys?prefix=/invoices/']")
@@ -137,35 +144,40 @@ class DailyWorkTest(BrowserCase):
         self.click(".copy button")
         browser.wait_for_text("Copied")
 
-    def test_the_other_settings_and_deleting_a_bucket(self):
-        browser = self.browser
-
-        # An invalid name stays in the form as text.
+    def test_an_invalid_bucket_name_stays_in_the_form_as_text(self):
         self.open("/buckets")
-        self.type("#create [name=name]", ODD + ENTER)
-        browser.wait_for_text("A bucket name has 3 to 63 characters")
-        self.assertEqual(browser.value("[create.elements.name.value, document.querySelector('main img')]"),
-                         [ODD, None])
 
-        # One invalid setting prevents all of the changes.
+        self.type("#create [name=name]", ODD + ENTER)
+
+        self.browser.wait_for_text("A bucket name has 3 to 63 characters")
+        self.assertEqual(self.browser.value("create.elements.name.value"), ODD)
+        self.assert_no_image_was_injected()
+
+    def test_a_buckets_settings_are_saved_together_and_the_bucket_is_deleted(self):
+        browser = self.browser
         self.open("/keys")
         self.create_bucket("archive")
-        values = {"retention": "2d", "expire-old": "7d", "cors": "https://app.example"}
-        for name, value in {**values, "quota": ODD}.items():
-            self.type(f"[name={name}]", value)
+
+        # One invalid setting prevents all of the changes.
+        self.type("[name=retention]", "2d")
+        self.type("[name=expire-old]", "7d")
+        self.type("[name=cors]", "https://app.example")
+        self.type("[name=quota]", ODD)
         self.click("#settings button")
         browser.wait_for_text("the quota is invalid")
-        self.assertEqual(browser.value("[settings.quota.value, document.querySelector('main img')]"),
-                         [ODD, None])
+        self.assertEqual(browser.value("settings.quota.value"), ODD)
+        self.assert_no_image_was_injected()
         self.expect(self.s3.get("/archive", cors=""), 404)
 
         # After the correction, the settings are stored and shown.
         self.retype("quota", "")
         self.save_settings()
-        for setting, path, value in (("object-lock", "Rule/DefaultRetention/Days", "2"),
-                                     ("lifecycle", "Rule/NoncurrentVersionExpiration/NoncurrentDays", "7"),
-                                     ("cors", "CORSRule/AllowedOrigin", values["cors"])):
-            self.assertEqual(texts(self.s3.get("/archive", **{setting: ""}), path), [value])
+        lock = self.s3.get("/archive", object_lock="")
+        self.assertEqual(texts(lock, "Rule/DefaultRetention/Days"), ["2"])
+        lifecycle = self.s3.get("/archive", lifecycle="")
+        self.assertEqual(texts(lifecycle, "Rule/NoncurrentVersionExpiration/NoncurrentDays"), ["7"])
+        cors = self.s3.get("/archive", cors="")
+        self.assertEqual(texts(cors, "CORSRule/AllowedOrigin"), ["https://app.example"])
         browser.choose("CORS rules")
         browser.wait_for_text("AllowedOrigin: https://app.example")
 
@@ -180,14 +192,14 @@ class DailyWorkTest(BrowserCase):
         browser.wait_for_text("Deleted.")
         self.assertNotIn("archive", texts(self.s3.get("/"), "Buckets/Bucket/Name"))
 
-    def test_the_life_of_an_access_key(self):
+    def test_an_access_key_is_created_rotated_and_removed(self):
         browser = self.browser
         name = "<b>&amp;"
 
-        def status(secret):
-            return fetch("GET", self.cluster.url + "/admin/account", None, basic(f"{name}:{secret}")).status
+        def request_with(secret_key):
+            return fetch("GET", self.cluster.url + "/admin/account", None, basic(f"{name}:{secret_key}"))
 
-        # An invalid name is refused. With a valid name, the secret key is shown only once.
+        # An invalid name is refused, and stays in the form.
         self.click("nav [href='/access-keys']")
         self.type("#add [name=name]", ODD)
         self.click("[name=permissions] [value=read]")
@@ -195,23 +207,28 @@ class DailyWorkTest(BrowserCase):
         self.type("[name=expires]", "2099-06-15" + ENTER)
         self.element("#problem")
         self.assertEqual(browser.value("add.elements.name.value"), ODD)
+
+        # With a valid name, the form creates a working access key.
         self.retype("name", name + ENTER)
         browser.wait_for_text("Save the secret key now")
-        first = self.copyable_value("Secret key")
-        self.assertEqual(status(first), 200)
+        first_secret = self.copyable_value("Secret key")
+        self.expect(request_with(first_secret), 200)
+
+        # After a reload, the page lists the access key, but no longer has its secret key.
         browser.do("refresh")
         browser.wait_for_text("New access key")
         self.assertRegex(browser.value("accounts.innerText"),
                          re.escape(name) + r"\s+read\s+photos/, docs/<i>'日本'/\s+2099-06-1")
-        self.assertNotIn(first, browser.value("document.documentElement.outerHTML + location.href"))
+        self.assertNotIn(first_secret, browser.value("document.documentElement.outerHTML + location.href"))
 
         # A rotation replaces the secret key.
         browser.choose("Rotate " + name)
         browser.wait_for_text("Rotate this access key?")
         self.click("#confirm button")
         browser.wait_for_text("Save the secret key now")
-        second = self.copyable_value("Secret key")
-        self.assertEqual([status(first), status(second)], [403, 200])
+        second_secret = self.copyable_value("Secret key")
+        self.expect(request_with(first_secret), 403)
+        self.expect(request_with(second_secret), 200)
 
         # Going back in the browser leads to the list, where the access key can be removed.
         self.click("nav [href='/buckets']")
@@ -222,70 +239,92 @@ class DailyWorkTest(BrowserCase):
         browser.wait_for_text("Remove this access key?")
         self.click("#confirm button")
         browser.wait_for_text("The access key was removed")
-        self.assertEqual(status(second), 403)
+        self.expect(request_with(second_secret), 403)
 
-    def test_previews_run_nothing_and_tags_are_saved(self):
-        browser = self.browser
-        folder = f"/media/{ODD}/"
+    def store_and_open(self, name, body, **headers):
+        """Stores an object in a folder with an odd name, opens the object's page, and returns its key."""
+        key = f"/media/{ODD}/{name}"
         self.expect(self.s3.put("/media"), 200)
-        self.put(folder + "pixel.gif", PIXEL)
-        self.put(folder + "drawing",
-                 f"<svg xmlns='http://www.w3.org/2000/svg' width='7' height='7'>{SCRIPT}</svg>",
-                 Content_Type="image/svg+xml")
-        self.put(folder + "page.html", "</pre>" + SCRIPT + "\n\t日本", Content_Type="text/html")
+        self.put(key, body, **headers)
+        self.open("/object", key=key)
+        return key
 
-        # Images are shown, but opening the SVG file itself only saves it.
-        for name, width in (("pixel.gif", 1), ("drawing", 7)):
-            self.open("/object", key=folder + name)
-            is_loaded = f"preview.querySelector('img').naturalWidth === {width}"
-            browser.until("the image appears", lambda is_loaded=is_loaded: browser.value(is_loaded))
+    def wait_for_preview_image(self, width):
+        is_loaded = f"preview.querySelector('img').naturalWidth === {width}"
+        self.browser.until("the image appears", lambda: self.browser.value(is_loaded))
+
+    def test_an_image_without_a_content_type_is_previewed(self):
+        self.store_and_open("pixel.gif", PIXEL)
+
+        self.wait_for_preview_image(width=1)
+
+    def test_an_svg_file_is_previewed_but_opening_it_only_saves_it(self):
+        browser = self.browser
+        drawing = f"<svg xmlns='http://www.w3.org/2000/svg' width='7' height='7'>{SCRIPT}</svg>"
+        self.store_and_open("drawing", drawing, Content_Type="image/svg+xml")
+        self.wait_for_preview_image(width=7)
+
         browser.value("void (location = preview.querySelector('img').src)")
-        browser.until("opening the image saves it", lambda: (browser.downloads / "drawing.svg").exists() or
-                      (browser.downloads / "drawing").exists())
+
+        possible_files = [browser.downloads / "drawing.svg", browser.downloads / "drawing"]
+        browser.until("opening the image saves it", lambda: any(file.exists() for file in possible_files))
         self.assertEqual(browser.value("location.pathname"), "/object")
 
-        # HTML is shown as text.
-        self.open("/object", key=folder + "page.html")
-        self.assertEqual(browser.value("preview.querySelector('pre').textContent"),
-                         "</pre>" + SCRIPT + "\n\t日本")
-        self.assertNotEqual(browser.value("document.title"), "ran")
+    def test_html_is_previewed_as_text(self):
+        page = "</pre>" + SCRIPT + "\n\t日本"
 
-        # An invalid tag is refused, a valid tag is saved, and emptying its fields removes it.
+        self.store_and_open("page.html", page, Content_Type="text/html")
+
+        self.assertEqual(self.browser.value("preview.querySelector('pre').textContent"), page)
+        self.assertNotEqual(self.browser.value("document.title"), "ran")
+
+    def test_a_tag_is_checked_saved_and_removed(self):
+        browser = self.browser
+        key = self.store_and_open("tagged.txt", "text")
+
         self.type("[name=name0]", "国")
         self.type("[name=value0]", ODD + ENTER)
         browser.wait_for_text("a tag may contain only")
+
         self.retype("value0", "日本 a+b" + ENTER)
         browser.wait_for_text("The tags were saved")
-        tags = self.s3.get(folder + "page.html", tagging="")
-        self.assertEqual(texts(tags, "TagSet/Tag/Key") + texts(tags, "TagSet/Tag/Value"), ["国", "日本 a+b"])
+        tags = self.s3.get(key, tagging="")
+        self.assertEqual(texts(tags, "TagSet/Tag/Key"), ["国"])
+        self.assertEqual(texts(tags, "TagSet/Tag/Value"), ["日本 a+b"])
+
+        # Emptying both fields removes the tag.
         self.retype("value0", "")
         self.retype("name0", ENTER)
-        browser.until("the tag is gone",
-                      lambda: not texts(self.s3.get(folder + "page.html", tagging=""), "TagSet/Tag/Key"))
+        browser.until("the tag is gone", lambda: not texts(self.s3.get(key, tagging=""), "TagSet/Tag/Key"))
 
-    def test_selecting_and_going_back_in_time(self):
+    def test_a_selection_is_deleted_and_restored_and_a_folder_goes_back_in_time(self):
         browser = self.browser
-        names = [ODD, "line\nbreak", "stays", ODD + "/inner"]
-        self.versioned_bucket("/work")
+        top_level = [ODD, "line\nbreak", "stays"]
+        names = [*top_level, ODD + "/inner"]
+        self.create_versioned_bucket("/work")
         for name in names:
             self.put("/work/" + name, "old")
 
-        def contents():
-            return [self.content("/work/" + name) for name in names]
+        def assert_only_these_exist(existing):
+            for name in names:
+                expected = b"old" if name in existing else None
+                self.assertEqual(self.content("/work/" + name), expected, name)
 
-        # Select everything except one object, and delete the selection.
+        # The buttons for a selection appear once something is selected. Select all except one object.
         self.open("/keys", prefix="/work/")
         self.assertFalse(browser.value("selection.checkVisibility()"))
         browser.tab_to("Select all")
         browser.press(" ")
         self.click_label("Select stays")
         browser.wait_for_text("Delete selected")
+
+        # The selection is deleted only after the confirmation.
         self.click("#selection button")
         browser.wait_for_text("Delete 2 objects and 1 folder?")
-        self.assertEqual(contents(), [b"old"] * 4)
+        assert_only_these_exist(names)
         self.click("#confirm button")
         browser.wait_for_text("Deleted.")
-        self.assertEqual(contents(), [None, None, b"old", None])
+        assert_only_these_exist(["stays"])
 
         # Restoring the selection brings back the objects, but not the folder.
         self.open("/deleted", prefix="/work/")
@@ -293,26 +332,28 @@ class DailyWorkTest(BrowserCase):
         browser.wait_for_text("Restore selected")
         self.click("#selection button")
         browser.wait_for_text("Restored.")
-        self.assertEqual(contents(), [b"old", b"old", b"old", None])
+        assert_only_these_exist(top_level)
 
-        # Restoring the folder to an earlier time undoes a later overwrite.
-        then = int(time.time()) + 1
-        wait_for("that second has passed", lambda: time.time() > then + 1)
+        # The form takes whole seconds, so a full second separates the chosen time from an overwrite.
+        before_overwrite = int(time.time()) + 1
+        wait_for("that second has passed", lambda: time.time() > before_overwrite + 1)
         self.put("/work/stays", "new")
         self.open("/object", key="/work/stays")
         browser.wait_for_text("current")
         self.assertEqual(browser.value("versions.querySelectorAll('tbody tr').length"), 2)
+
+        # An invalid time restores nothing, and the chosen time undoes only the overwrite.
         self.open("/deleted", prefix="/work/")
         browser.choose("Restore this folder…")
         self.type("[name=at]", ODD + ENTER)
         browser.wait_for_text("Nothing was restored")
-        self.retype("at", time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(then)) + ENTER)
+        self.retype("at", time.strftime("%Y-%m-%d %H:%M:%S", time.localtime(before_overwrite)) + ENTER)
         browser.wait_for_text("1 object restored")
-        self.assertEqual(contents(), [b"old", b"old", b"old", None])
+        assert_only_these_exist(top_level)
 
     def test_a_slow_restore_continues_in_further_rounds(self):
-        keys = [f"/rounds/{ODD}/{i} {ODD}\n" for i in range(3)]
-        self.versioned_bucket("/rounds")
+        keys = [f"/rounds/{ODD}/{number} {ODD}\n" for number in range(3)]
+        self.create_versioned_bucket("/rounds")
         for key in keys:
             self.put(key, "old")
             self.expect(self.s3.delete(key), 204)
@@ -336,14 +377,20 @@ class DailyWorkTest(BrowserCase):
     def test_long_lists_continue_on_the_next_page(self):
         browser = self.browser
         folder = f"/paged/{ODD}/"
-        self.versioned_bucket("/paged")
-        # A page has 200 objects or versions, and the search for deleted objects reads 1,000 versions.
-        for i in range(201):
-            self.put(f"{folder}{i:03} {ODD}", "x")
-        for _ in range(799):
-            self.put(f"{folder}200 {ODD}", "x")
-        self.put(f"{folder}gone {ODD}", "x")
-        self.expect(self.s3.delete(f"{folder}gone {ODD}"), 204)
+        page_size = 200  # A page has this many objects or versions.
+        search_size = 1000  # One page of the search for deleted objects reads this many versions.
+        first_page = [f"{number:03} {ODD}" for number in range(page_size)]
+        overwritten = f"200 {ODD}"
+        deleted = f"gone {ODD}"
+
+        # The versions of the existing objects exactly fill the first page of the search.
+        self.create_versioned_bucket("/paged")
+        for name in first_page:
+            self.put(folder + name, "x")
+        for _ in range(search_size - page_size):
+            self.put(folder + overwritten, "x")
+        self.put(folder + deleted, "x")
+        self.expect(self.s3.delete(folder + deleted), 204)
 
         def turn_page():
             link = browser.value("document.querySelector('[rel=next]').href")
@@ -351,34 +398,40 @@ class DailyWorkTest(BrowserCase):
             browser.until("the next page is loaded",
                           lambda: browser.value("[location.href, document.readyState]") == [link, "complete"])
 
-        def column():
+        def first_column():
             links = "document.querySelectorAll('tbody td:first-child a')"
             return browser.value(f"[...{links}].map(link => link.textContent)")
 
         self.open("/keys", prefix=folder)
-        self.assertEqual(column(), [f"{i:03} {ODD}" for i in range(200)])
+        self.assertEqual(first_column(), first_page)
         turn_page()
-        self.assertEqual(column(), [f"200 {ODD}"])
+        self.assertEqual(first_column(), [overwritten])
 
         self.open("/deleted", prefix=folder)
         browser.wait_for_text("This part of the folder has no deleted objects")
         turn_page()
-        self.assertEqual(column(), [f"gone {ODD}"])
+        self.assertEqual(first_column(), [deleted])
 
-        self.open("/versions", key=f"{folder}200 {ODD}")
-        newest = column()
+        # No version appears on both pages.
+        self.open("/versions", key=folder + overwritten)
+        newest_versions = first_column()
         turn_page()
-        self.assertEqual(len(set(newest + column())), 400)
+        older_versions = first_column()
+        self.assertEqual(len(set(newest_versions + older_versions)), 2 * page_size)
 
-    def test_finding_objects_and_using_them_by_name(self):
+    def test_the_beginning_of_a_key_finds_the_object(self):
+        key = f"/found/{ODD}/{ODD}/file.txt"
+        self.put(key, SCRIPT)
+        self.open("/keys")
+
+        self.retype("prefix", key.removesuffix(".txt") + ENTER)
+
+        self.browser.wait_for_text("file.txt")
+
+    def test_a_user_who_may_not_list_downloads_and_deletes_by_name(self):
         browser = self.browser
         key = f"/named/{ODD}/{ODD}/file.txt"
         self.put(key, SCRIPT)
-
-        # Searching for the beginning of a key finds the object.
-        self.open("/keys")
-        self.retype("prefix", key[:-4] + ENTER)
-        browser.wait_for_text("file.txt")
 
         # The administrator creates an access key that may download and write, but not list.
         self.click("nav [href='/access-keys']")
@@ -388,16 +441,18 @@ class DailyWorkTest(BrowserCase):
         self.type("[name=buckets]", "named" + ENTER)
         browser.wait_for_text("Save the secret key now")
         secret = self.copyable_value("Secret key")
+
+        # The administrator signs out. After a failed attempt, the new user signs in.
         self.click("#user button")
         browser.wait_for_text("Sign in")
-
-        # That user can download and delete the object by typing its name.
-        self.sign_in(ODD, ODD, "the secret key is wrong")
-        self.sign_in("courier", secret, "named/")
+        self.sign_in(ODD, ODD, then="the secret key is wrong")
+        self.sign_in("courier", secret, then="named/")
         self.click("#prefixes a")
+
         self.type("#download-by-name input", key.removeprefix("/named/") + ENTER)
         saved = browser.downloads / "file.txt"
         browser.until("it is saved", lambda: saved.exists() and saved.read_text() == SCRIPT)
+
         self.type("#delete-by-name input", key.removeprefix("/named/") + ENTER)
         browser.wait_for_text(key)
         self.click("#confirm button")
@@ -408,16 +463,19 @@ class DailyWorkTest(BrowserCase):
         browser = self.browser
         bucket = "/" + "long" * 15
         key = bucket + "/" + "name" * 40
-        self.versioned_bucket(bucket)
+        self.create_versioned_bucket(bucket)
         self.put(key, "word" * 100)
         self.addCleanup(browser.emulate, "clearDeviceMetricsOverride")
-        browser.emulate("setDeviceMetricsOverride", width=340, height=700, deviceScaleFactor=1, mobile=True)
+        browser.emulate("setDeviceMetricsOverride", width=PHONE_WIDTH, height=700, deviceScaleFactor=1,
+                        mobile=True)
+        count_unlabeled = ("[...document.querySelectorAll('main input:not([type=hidden]), select')]"
+                           ".filter(field => !field.ariaLabel && !field.labels.length).length")
 
-        unlabeled = ("[...document.querySelectorAll('main input:not([type=hidden]), select')]"
-                     ".filter(field => !field.ariaLabel && !field.labels.length).length")
         for path in ("/buckets", "/bucket", "/keys", "/object", "/deleted", "/restore-folder",
                      "/access-keys"):
-            self.open(path, key=key, prefix=bucket + "/")
-            # The element "verdict" would mean that an error page has appeared instead.
-            found = browser.value(f"[document.documentElement.scrollWidth, {unlabeled}, !!window.verdict]")
-            self.assertEqual(found, [340, 0, False], path)
+            with self.subTest(path):
+                self.open(path, key=key, prefix=bucket + "/")
+
+                self.assertFalse(browser.value("Boolean(window.verdict)"), "an error page has appeared")
+                self.assertEqual(browser.value("document.documentElement.scrollWidth"), PHONE_WIDTH)
+                self.assertEqual(browser.value(count_unlabeled), 0)

@@ -1,4 +1,8 @@
-"""The console's pages for groups in Chromium, and what each change does to a member's requests."""
+"""The console's pages for groups in Chromium, and what each change does to a member's requests.
+
+click() and type() take CSS selectors. browser.value() evaluates JavaScript, in which an element's ID is a
+variable.
+"""
 from access import Secret, file_with
 from browser import ENTER, BrowserCase
 from console import Console
@@ -24,7 +28,7 @@ class GroupTest(BrowserCase):
         for name, policies in (("ann", "none"), ("<b>bob", "readonly"), ("app", "")):
             self.expect(root.post("/add-access-key", name=name, secret="their-secret", policies=policies,
                                   permissions="read,write"), 200)
-        self.sign_in("root", "root-secret", "Sign out")
+        self.sign_in("root", "root-secret", then="Sign out")
 
     def expect_access(self, ann, bob):
         for name, access in (("ann", ann), ("<b>bob", bob)):
@@ -37,23 +41,26 @@ class GroupTest(BrowserCase):
         for value in values:
             self.click(f"#edit :is(option, [type=checkbox])[value='{value}']")
 
-    def save(self, *values):
-        self.toggle(*values)
+    def save_group(self):
         self.click("#edit button")
         self.browser.wait_for_text("The group was saved")
 
-    def test_a_group_from_creation_to_removal(self):
+    def test_each_change_of_a_group_applies_to_its_members(self):
         browser = self.browser
+
+        # The form for a new group offers only the access keys that use policies.
         self.click("nav [href='/access-keys']")
         self.click("#groups .button")
         self.toggle("ann", "<b>bob", "readwrite")
         self.assertCountEqual(browser.value("[...edit.members].map(box => box.labels[0].innerText)"),
                               ["ann", "<b>bob"])
+
+        # An invalid name is refused, but the form keeps the members and the policy.
         self.type("[name=name]", "two words" + ENTER)
         browser.wait_for_text("without spaces")
         browser.do(self.element("[name=name]") + "/clear")
         self.type("[name=name]", NAME)
-        self.save()
+        self.save_group()
         self.assertIn(NAME, browser.value("groups.innerText"))
         self.expect_access(ann="read, write", bob="read, write")
 
@@ -64,7 +71,8 @@ class GroupTest(BrowserCase):
 
         # A disabled group locks its members out.
         browser.choose("Edit the group " + NAME)
-        self.save("disabled")
+        self.toggle("disabled")
+        self.save_group()
         self.expect_access(ann="", bob="")
         self.click("[aria-label='Edit ann']")
         browser.wait_for_text(NAME + " disabled, so this access key can do nothing")
@@ -72,9 +80,11 @@ class GroupTest(BrowserCase):
         # Enable the group, take bob out, and exchange readwrite for writeonly.
         self.click("#memberships a")
         self.element("[name=members]")
-        self.save("enabled", "<b>bob", "readwrite", "writeonly")
+        self.toggle("enabled", "<b>bob", "readwrite", "writeonly")
+        self.save_group()
         self.expect_access(ann="write", bob="read")
 
+        # After the group's removal, each member has only its own policies.
         self.click("#groups .delete")
         browser.wait_for_text("Members: ann")
         self.click("#confirm button")

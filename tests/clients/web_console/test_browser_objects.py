@@ -1,8 +1,8 @@
 """Interrupted transfers, players, renames and the keyboard, in Chromium with TLS and a limited access key.
 
-element(), click() and type() wait for the element with a CSS selector. wait_for_text() waits for a text, choose()
-activates a control with the keyboard, and value() evaluates JavaScript, in which an element's ID is also a
-variable. The page's scripts give its body the classes "uploads" and "scripted".
+element(), click() and type() wait for the element with a CSS selector. browser.value() evaluates JavaScript,
+in which an element's ID is also a variable. When the page's scripts are ready, they give its body the classes
+"uploads" and "scripted".
 
 The page uploads a file with one POST that begins the upload, and one PUT for each piece of 1 MiB.
 """
@@ -31,7 +31,9 @@ class CuttingRelay(TcpRelay):
     before_cut() and closes that connection. This happens only once."""
 
     def __init__(self, target_port, before_cut):
-        self.before_cut, self.has_cut, self.received = before_cut, False, 0
+        self.before_cut = before_cut
+        self.has_cut = False
+        self.received = 0
         super().__init__(target_port)
 
     def on_response(self, connection, data):
@@ -123,25 +125,29 @@ class ObjectsTest(BrowserCase):
                       uploadThroughput=-1)
 
     def test_200_uploads_survive_ten_seconds_offline(self):
-        files = {f"{number:03}.bin": os.urandom(3 * MIB if number == 3 else number) for number in range(200)}
+        # Each file has another size. Only the fourth file is large enough for a second piece.
+        files = {f"{number:03}.bin": os.urandom(number) for number in range(200)}
+        files["003.bin"] = os.urandom(3 * MIB)
         self.open("/keys?prefix=/team/many/")
 
-        # The fourth file is the only one with a second piece. That piece waits until release() is called.
+        # That second piece waits until release() is called.
         self.intercept(f"""
             if (url.endsWith('offset={MIB}') && !window.release) await new Promise(go => window.release = go);
             return send();""")
         self.pick(files)
         self.await_javascript("Boolean(window.release)")
 
+        # The browser goes offline after three files are complete.
         self.addCleanup(self.set_offline, False)
         self.set_offline(True)
         self.browser.value("release()")
-        self.browser.wait_for_text("Trying again, 197 to go")
+        self.browser.wait_for_text(f"Trying again, {len(files) - 3} to go")
         self.expect_to_fit()
         time.sleep(10)
 
         self.set_offline(False)
         self.expect_uploaded("/team/many/", files)
+        # The list has scrolled along with the uploads.
         self.assertGreater(self.browser.value("uploads.scrollTop"), 0)
 
     def test_every_response_of_an_upload_is_lost_once(self):
@@ -170,7 +176,10 @@ class ObjectsTest(BrowserCase):
     def test_an_upload_waits_for_the_master(self):
         self.open("/keys?prefix=/team/restart/")
         self.browser.value("void (performance.now = () => 0)")  # This stops the page's refresh.
-        self.intercept("if (count === 2) await new Promise(go => window.release = go); return send();")
+        # The second request, which has the file's only piece, waits until release() is called.
+        self.intercept("""
+            if (count === 2) await new Promise(go => window.release = go);
+            return send();""")
         self.pick({"a": b"a"})
         self.await_javascript("Boolean(window.release)")
 
@@ -182,10 +191,14 @@ class ObjectsTest(BrowserCase):
 
     def test_an_unconfirmed_upload_is_not_called_canceled_and_can_be_retried(self):
         self.open("/keys?prefix=/team/retry/")
-        self.intercept("if (count > 1 && !window.isBack) throw new TypeError(); return send();")
+        # The upload begins, but then loses every connection until `isBack` is set.
+        self.intercept("""
+            if (count > 1 && !window.isBack) throw new TypeError();
+            return send();""")
         self.pick({"a": b"a"})
         self.browser.wait_for_text("Trying again")
 
+        # The user cancels, but the page cannot know whether the piece has arrived.
         self.click("#uploads button")
         self.browser.wait_for_text("may have been stored")
         self.expect_to_fit()
@@ -211,7 +224,8 @@ class ObjectsTest(BrowserCase):
         body = os.urandom(6 * MIB)
         self.put("/team/resumed.dat", body)
 
-        saved, transferred = self.download_with_a_cut("resumed.dat", lambda: None)
+        saved, transferred = self.download_with_a_cut("resumed.dat", meanwhile=lambda: None)
+
         self.assertTrue(saved == body)
         # Starting again would have transferred the first 3 MiB and then all 6 MiB.
         self.assertLess(transferred, 9 * MIB)
@@ -220,7 +234,9 @@ class ObjectsTest(BrowserCase):
         new = os.urandom(6 * MIB)
         self.put("/team/replaced.dat", bytes(6 * MIB))
 
-        saved, _ = self.download_with_a_cut("replaced.dat", lambda: self.put("/team/replaced.dat", new))
+        saved, _ = self.download_with_a_cut("replaced.dat",
+                                            meanwhile=lambda: self.put("/team/replaced.dat", new))
+
         self.assertTrue(saved == new)
 
     # --- Previews ---
@@ -236,14 +252,16 @@ class ObjectsTest(BrowserCase):
     def test_a_video_plays_from_its_middle(self):
         # The video shows each picture for one second, so it turns blue after 100 seconds.
         pictures = [self.picture("red")] * 100 + [self.picture("blue")] * 100
-        self.put("/team/film.webm", sample_media.video(pictures, 100_000))
+        self.put("/team/film.webm", sample_media.video(pictures, bytes_per_second=100_000))
         self.open("/object?key=/team/film.webm")
         self.await_javascript("(window.player = document.querySelector('video')).duration === 200")
 
         self.browser.value("(player.muted = true, player.currentTime = 100, player.play())")
         self.await_javascript("player.currentTime > 100.2")
         self.assertEqual(self.browser.value("player.played.start(0)"), 100)
-        red, _, blue, _ = self.browser.do("execute/sync", args=[], script="""
+
+        # A pixel of the current frame is blue.
+        red, _green, blue, _alpha = self.browser.do("execute/sync", args=[], script="""
             const pen = document.createElement('canvas').getContext('2d');
             pen.drawImage(player, 0, 0);
             return [...pen.getImageData(9, 9, 1, 1).data];""")
@@ -251,7 +269,7 @@ class ObjectsTest(BrowserCase):
         self.expect_to_fit()
 
     def test_sound_has_a_player(self):
-        self.put("/team/quiet.wav", sample_media.silence(3))
+        self.put("/team/quiet.wav", sample_media.silence(seconds=3))
         self.open("/object?key=/team/quiet.wav")
         self.await_javascript("document.querySelector('audio').duration === 3")
         self.expect_to_fit()
@@ -262,7 +280,7 @@ class ObjectsTest(BrowserCase):
         self.browser.wait_for_text("could not play")
 
     def test_a_pdf_file_opens_in_the_viewer(self):
-        self.put("/team/report.pdf", sample_media.document("Annual report", 5 * MIB))
+        self.put("/team/report.pdf", sample_media.document("Annual report", padding=5 * MIB))
         self.open("/object?key=/team/report.pdf")
 
         def has_viewer():
@@ -271,15 +289,32 @@ class ObjectsTest(BrowserCase):
         self.browser.until("the viewer has the file", has_viewer)
         self.expect_to_fit()
 
+    def open_page_and_preview(self, name, body, content_type, preview_status):
+        """Stores an object, opens its page, and then opens the URL of its preview directly."""
+        self.put("/team/" + name, body, Content_Type=content_type)
+        self.open("/object?key=/team/" + name)
+
+        # This proves that the browser's session gets the script, unless the type has no preview.
+        preview = "/preview?key=/team/" + name
+        status, received = self.browser.value(
+            f"fetch('{preview}').then(async response => [response.status, await response.text()])")
+        self.assertEqual(status, preview_status, name)
+        if status == 200:
+            self.assertEqual(received, body)
+
+        self.browser.do("url", url=self.console.url + preview)
+
     def test_no_object_runs_a_script(self):
         script = "<script>localStorage.ran = 1</script>"
-        page, drawing = "<!doctype html>" + script, f"<svg xmlns='http://www.w3.org/2000/svg'>{script}</svg>"
-        for name, body, kind in (("a.html", page, "text/html"), ("a.svg", drawing, "image/svg+xml"),
-                                 ("a.pdf", page, "text/html"), ("b.svg", drawing, "application/pdf"),
-                                 ("a.mp4", page, "text/html")):
-            self.put("/team/" + name, body, Content_Type=kind)
-            self.open("/object?key=/team/" + name)
-            self.browser.do("url", url=f"{self.console.url}/preview?key=/team/{name}")
+        page = "<!doctype html>" + script
+        drawing = f"<svg xmlns='http://www.w3.org/2000/svg'>{script}</svg>"
+
+        self.open_page_and_preview("a.html", page, "text/html", preview_status=415)
+        self.open_page_and_preview("a.svg", drawing, "image/svg+xml", preview_status=200)
+        # In these objects, the name and the type contradict each other.
+        self.open_page_and_preview("a.pdf", page, "text/html", preview_status=200)
+        self.open_page_and_preview("b.svg", drawing, "application/pdf", preview_status=200)
+        self.open_page_and_preview("a.mp4", page, "text/html", preview_status=200)
 
         self.open("/keys")
         self.assertIsNone(self.browser.value("localStorage.ran"))
@@ -311,9 +346,11 @@ class ObjectsTest(BrowserCase):
         self.browser.press(TAB + ENTER)
         self.element("#search:focus")
 
-        for keys, text in ("img", "img"), ("_*", "img_*"):
-            self.browser.press(keys + ENTER)
-            self.element(f".scripted #search[value='{text}']:focus")
+        # After each search, the filter has the focus again, so further typing extends it.
+        self.browser.press("img" + ENTER)
+        self.element(".scripted #search[value='img']:focus")
+        self.browser.press("_*" + ENTER)
+        self.element(".scripted #search[value='img_*']:focus")
         self.browser.wait_for_text("2030/IMG_1.jpg")
 
         # After Tab has left the filter, the key "/" returns to it without being typed.

@@ -1,8 +1,8 @@
 """The console's policy editors in Chromium: templates, ticked policies, and a bucket's policy.
 
-element(), click() and type() wait for the element with a CSS selector. wait_for_text() waits for a text, choose()
-activates a control with the keyboard, and value() evaluates JavaScript, in which an element's ID is also a
-variable.
+The buckets docs and site each have the object open/a, and each test begins signed in as root. element(),
+click() and type() wait for the element with a CSS selector. browser.choose() activates a control with the
+keyboard, and browser.value() evaluates JavaScript, in which an element's ID is also a variable.
 """
 from access import Secret, file_with
 from browser import ENTER, BrowserCase
@@ -11,6 +11,7 @@ from harness import fetch
 from s3 import endpoint_of, with_endpoint
 
 SECRET = Secret().options
+PHONE_WIDTH = 340
 MARKUP = "</textarea></pre><script>document.title = 'ran'</script> & 100%41 + 日本"
 
 
@@ -29,7 +30,7 @@ class PolicyTest(BrowserCase):
 
     def setUp(self):
         self.browser.do("goog/cdp/execute", cmd="Network.clearBrowserCookies", params={})
-        self.sign_in("root", "root-secret", "Sign out")
+        self.sign_in("root", "root-secret", then="Sign out")
 
     def open(self, path):
         self.browser.do("url", url=self.console.url + path)
@@ -47,7 +48,10 @@ class PolicyTest(BrowserCase):
         self.browser.wait_for_text(then)
 
     def test_a_user_gets_a_policy_from_a_template_and_a_chosen_secret_key(self):
-        browser, ann = self.browser, endpoint_of(self.cluster.master, account=("ann", "her+own/secret"))
+        browser = self.browser
+        ann = endpoint_of(self.cluster.master, account=("ann", "her+own/secret"))
+
+        # A policy from the template "Upload only" can be saved once its placeholder is replaced.
         self.open("/access-keys")
         self.click("#policies .button")
         browser.wait_for_text("can list and download the objects")
@@ -55,7 +59,7 @@ class PolicyTest(BrowserCase):
         browser.wait_for_text("cannot list, download or delete")
         self.type("[name=name]", "<i>inbox" + ENTER)
         browser.wait_for_text("still has the placeholder REPLACE_WITH_BUCKET")
-        self.save(self.document().replace("REPLACE_WITH_BUCKET", "docs"), "The settings were saved")
+        self.save(self.document().replace("REPLACE_WITH_BUCKET", "docs"), then="The settings were saved")
 
         # Add a user with that policy and readonly. A mistake in the form loses no input.
         self.click("nav [href='/access-keys']")
@@ -68,7 +72,8 @@ class PolicyTest(BrowserCase):
         browser.do(self.element("[name=expires]") + "/clear")
         self.click("#add button")
         browser.wait_for_text("Save the secret key now")
-        self.assertEqual([ann.put("/docs/new", b"x").status, ann.get("/docs/open/a").status], [200, 200])
+        self.expect(ann.put("/docs/new", b"x"), 200)
+        self.expect(ann.get("/docs/open/a"), 200)
 
         # Take readonly away again.
         self.open("/access-keys?edit=ann")
@@ -78,10 +83,12 @@ class PolicyTest(BrowserCase):
         self.click("[name=policies][value=readonly]")
         self.click("#edit button")
         browser.wait_for_text("The settings were saved")
-        self.assertEqual([ann.put("/docs/newer", b"x").status, ann.get("/docs/open/a").status], [200, 403])
+        self.expect(ann.put("/docs/newer", b"x"), 200)
+        self.expect(ann.get("/docs/open/a"), 403)
 
-    def test_the_life_of_a_buckets_policy(self):
-        browser, url = self.browser, f"http://{self.s3.host}/site/open/a"
+    def test_a_buckets_policy_is_checked_saved_edited_and_removed(self):
+        browser = self.browser
+        url = f"http://{self.s3.host}/site/open/a"  # The test requests this without credentials.
 
         # The editor refuses a placeholder and invalid text, and keeps what was typed.
         self.open("/bucket?prefix=/site/")
@@ -91,19 +98,20 @@ class PolicyTest(BrowserCase):
         template = self.document()
         self.click("#policy .primary")
         browser.wait_for_text("still has the placeholder REPLACE_WITH_FOLDER")
-        self.save("\n" + MARKUP, "Could not save the policy")
+        self.save("\n" + MARKUP, then="Could not save the policy")
         self.assertEqual(self.document(), "\n" + MARKUP)
         self.expect(fetch("GET", url), 403)
 
+        # The completed template makes the folder public.
         document = template.replace("REPLACE_WITH_FOLDER", "open")
-        self.save(document, "The policy was saved")
+        self.save(document, then="The policy was saved")
         self.assertEqual(self.s3.get("/site", policy="").body.decode(), document)
         self.expect(fetch("GET", url), 200)
 
         # Markup in a policy is shown as text.
         browser.choose("Edit policy")
         self.assertEqual(self.document(), document)
-        self.save(document.replace("open", MARKUP), "The policy was saved")
+        self.save(document.replace("open", MARKUP), then="The policy was saved")
         browser.wait_for_text(MARKUP)
         self.assertNotEqual(browser.value("document.title"), "ran")
         self.expect(fetch("GET", url), 403)
@@ -118,11 +126,15 @@ class PolicyTest(BrowserCase):
     def test_the_editors_fit_a_phone_and_label_their_controls(self):
         browser = self.browser
         self.addCleanup(browser.emulate, "clearDeviceMetricsOverride")
-        browser.emulate("setDeviceMetricsOverride", width=340, height=700, deviceScaleFactor=1, mobile=True)
-        unlabeled = ("[...document.querySelectorAll('main input:not([type=hidden]), textarea')]"
-                     ".filter(field => !field.labels.length).length")
+        browser.emulate("setDeviceMetricsOverride", width=PHONE_WIDTH, height=700, deviceScaleFactor=1,
+                        mobile=True)
+        count_unlabeled = ("[...document.querySelectorAll('main input:not([type=hidden]), textarea')]"
+                           ".filter(field => !field.labels.length).length")
+
         for path in ("/policy", "/bucket-policy?prefix=/docs/"):
-            self.open(path)
-            # The element "policy" is the editor's form, which shows that the right page has appeared.
-            found = browser.value(f"[document.documentElement.scrollWidth, {unlabeled}, !!window.policy]")
-            self.assertEqual(found, [340, 0, True], path)
+            with self.subTest(path):
+                self.open(path)
+
+                self.assertTrue(browser.value("Boolean(window.policy)"), "the editor's form is missing")
+                self.assertEqual(browser.value("document.documentElement.scrollWidth"), PHONE_WIDTH)
+                self.assertEqual(browser.value(count_unlabeled), 0)

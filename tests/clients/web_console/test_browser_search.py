@@ -1,8 +1,8 @@
 """The console's search, its traffic page and the members of groups, in Chromium at two widths.
 
-element(), click() and type() wait for the element with a CSS selector. wait_for_text() waits for a text, choose()
-activates a control with the keyboard, and value() evaluates JavaScript, in which an element's ID is also a
-variable.
+Each test begins on the overview, signed in as root. element(), click() and type() wait for the element with a
+CSS selector. browser.choose() activates a control with the keyboard, and browser.value() evaluates
+JavaScript, in which an element's ID is also a variable.
 """
 import time
 import zipfile
@@ -24,7 +24,7 @@ class SearchTest(BrowserCase):
     def setUp(self):
         self.console = self.enterContext(Console(self.cluster, "--login"))
         self.s3 = self.client("root", "root-secret")
-        self.sign_in("root", "root-secret", "Sign out")
+        self.sign_in("root", "root-secret", then="Sign out")
 
     def client(self, name, secret="their-secret"):
         return endpoint_of(self.cluster.master, account=(name, secret))
@@ -48,7 +48,11 @@ class SearchTest(BrowserCase):
 
     def test_a_selection_affects_only_the_results(self):
         browser = self.browser
-        found = {"2030/march/" + "long" * 15 + ".PDF": b"22", "a.pdf": b"1", "a.pdf/b [1].pdf": b"4444"}
+        long_name = "2030/march/" + "long" * 15 + ".PDF"
+        found = {long_name: b"22", "a.pdf": b"1", "a.pdf/b [1].pdf": b"4444"}
+        by_name = [long_name, "a.pdf", "a.pdf/b [1].pdf"]
+        largest_first = ["a.pdf/b [1].pdf", long_name, "a.pdf"]
+        newest_first = ["a.pdf/b [1].pdf", "a.pdf", long_name]
         others = {"2030/march/notes.txt": b"x", "a.pdf/": b"", "a.pdf/c.txt": b"x"}
         self.expect(self.s3.put("/docs"), 200)
         for name, body in (found | others).items():
@@ -59,13 +63,13 @@ class SearchTest(BrowserCase):
         self.open("/keys?prefix=/docs/")
         self.click("[name=subfolders]")
         self.type("[name=filter]", "*.pdf" + ENTER)
-        self.expect_rows(list(found))
+        self.expect_rows(by_name)
         browser.choose("Size")
-        self.expect_rows(sorted(found, key=found.get, reverse=True))
+        self.expect_rows(largest_first)
         self.expect_to_fit()
         # At a phone's width, this link sorts by time.
         self.click("th .narrow a")
-        self.expect_rows(list(reversed(found)))
+        self.expect_rows(newest_first)
         self.click("#select-all")
         self.expect_to_fit()
 
@@ -77,29 +81,36 @@ class SearchTest(BrowserCase):
             archive.extractall(browser.downloads)  # This fails if a file has the name of a folder.
         self.assertEqual((browser.downloads / "docs/a.pdf/b [1].pdf").read_bytes(), b"4444")
 
-        # Cancel a deletion, and then confirm it.
+        # Canceling a deletion leads back to the same results.
         self.click("#selection [formaction^='/delete']")
         browser.wait_for_text("Delete 3 objects?")
         self.click("#confirm a")
-        self.expect_rows(list(reversed(found)))
-        self.click("#select-all")
+        self.expect_rows(newest_first)
+
         # On a phone of this width, the navigation and the buttons each fit in one line.
+        self.click("#select-all")
         self.expect_width(375)
         for selector in "header nav a", "#selection button":
             tops = browser.value(f"[...document.querySelectorAll('{selector}')].map(each => each.offsetTop)")
             self.assertEqual(len(set(tops)), 1, selector)
+
+        # A confirmed deletion removes only the results.
         self.click("#selection [formaction^='/delete']")
         self.click("#confirm button")
         browser.wait_for_text("No name in this folder or its subfolders matches *.pdf")
-        for name in found | others:
-            self.expect(self.s3.get("/docs/" + name), 404 if name in found else 200)
+        for name in found:
+            self.expect(self.s3.get("/docs/" + name), 404)
+        for name in others:
+            self.expect(self.s3.get("/docs/" + name), 200)
 
     def test_no_result_stands_for_a_folder_or_a_bucket(self):
         """A result whose key ends in a slash is one object, and deleting it keeps the objects below it.
         Neither a bucket nor an empty folder marker is a result."""
-        for key, body in (("/odd", b""), ("/odd/marker/", b""), ("/odd/data/", b"x"),
-                          ("/odd/data/Cafe\u0301 [1]", b"x")):
-            self.expect(self.s3.put(key, body), 200)
+        self.expect(self.s3.put("/odd", b""), 200)
+        self.expect(self.s3.put("/odd/marker/", b""), 200)
+        self.expect(self.s3.put("/odd/data/", b"x"), 200)
+        self.expect(self.s3.put("/odd/data/Cafe\u0301 [1]", b"x"), 200)
+
         self.open("/keys?prefix=/&subfolders=1&filter=*/")
         self.expect_rows(["odd/data/"])
 
@@ -108,13 +119,14 @@ class SearchTest(BrowserCase):
         self.click("#confirm button")
         self.element("#keys")
         self.expect(self.s3.get("/odd/data/"), 404)
-        # The search ignores the letter case, and how the accent is encoded.
+
+        # The object below remains. The search ignores the letter case, and how the accent is encoded.
         self.open("/keys?prefix=/odd/&subfolders=1&filter=CAFÉ [1]")
         self.expect_rows(["data/Cafe\u0301 [1]"])
 
     def test_an_open_search_stops_refreshing_when_it_becomes_long(self):
         # This fake master lists `count` objects, from /b/0000 on.
-        master = ListingMaster(self, 10)
+        master = ListingMaster(self, count=10)
         self.console = self.enterContext(Console(self.cluster, "-m", master.url))
         self.open("/keys?prefix=/b/&subfolders=1&filter=007&start=/b/0001")
         self.expect_rows(["0007"])
@@ -127,7 +139,9 @@ class SearchTest(BrowserCase):
 
     def test_the_overview_leads_to_the_traffic(self):
         self.expect(self.s3.put("/busy"), 200)
-        self.expect(self.client("stranger").get("/busy/" + "long" * 30), 403)
+        stranger = self.client("stranger")  # The store has no such access key.
+        self.expect(stranger.get("/busy/" + "long" * 30), 403)
+
         self.browser.wait_for_text("Latest refusal")
         self.assertRegex(self.browser.value("traffic.innerText"), r"\d+ requests, with \d+ error")
         self.expect_to_fit()
@@ -138,7 +152,8 @@ class SearchTest(BrowserCase):
         self.expect_to_fit()
 
     def test_old_and_new_access_keys_join_a_group(self):
-        browser, root = self.browser, User(self.console, "root", "root-secret")
+        browser = self.browser
+        root = User(self.console, "root", "root-secret")  # This client posts forms without a browser.
         self.expect(self.s3.put("/team"), 200)
         self.expect(self.s3.put("/team/a", b"x"), 200)
         self.expect(root.post("/add-access-key", name="old", secret="their-secret", permissions="write"), 200)
@@ -150,6 +165,8 @@ class SearchTest(BrowserCase):
         self.click("#ineligible a")
         self.click("[name=policies][value=none]")
         self.click("#edit button")
+
+        # "old" now joins a new group with the policy readonly.
         self.click("#add [href='/group']")
         self.click("[name=members][value=old]")
         self.click("[name=policies][value=readonly]")
@@ -165,6 +182,8 @@ class SearchTest(BrowserCase):
         browser.do(self.element("[name=buckets]") + "/clear")
         self.click("#add button")
         browser.wait_for_text("Save the secret key")
+
+        # Both members can read, and neither can write.
         for name in "old", "new":
             self.expect(self.client(name).get("/team/a"), 200)
             self.expect(self.client(name).put("/team/b", b"x"), 403)

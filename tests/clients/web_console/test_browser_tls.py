@@ -8,14 +8,16 @@ from browser import Browser, BrowserCase
 from command_runner import run_command
 from supervised import ServerTest
 
-OWNER = "owner", "for-this-test"
+ROOT_USER = "owner"
+ROOT_PASSWORD = "for-this-test"
 
 
 def key_pin(certificate):
     """Returns the hash by which Chromium can be told to accept only this certificate's public key."""
     pem = run_command("openssl", "x509", "-noout", "-pubkey", "-in", certificate).stdout
-    key = base64.b64decode("".join(pem.splitlines()[1:-1]))
-    return base64.b64encode(hashlib.sha256(key).digest()).decode()
+    base64_lines = pem.splitlines()[1:-1]  # These lie between the lines BEGIN and END.
+    public_key = base64.b64decode("".join(base64_lines))
+    return base64.b64encode(hashlib.sha256(public_key).digest()).decode()
 
 
 class ConsoleWithTls(BrowserCase, ServerTest):
@@ -24,9 +26,10 @@ class ConsoleWithTls(BrowserCase, ServerTest):
         """Starts no browser yet, because its flags depend on the store."""
 
     def setUp(self):
-        self.store = store = self.local_machine()
+        store = self.local_machine()
+        self.store = store
         store.start("a", "--name", "store.example", "--buckets", "photos",
-                    env=[f"LARDER_ROOT_USER={OWNER[0]}", f"LARDER_ROOT_PASSWORD={OWNER[1]}"])
+                    env=[f"LARDER_ROOT_USER={ROOT_USER}", f"LARDER_ROOT_PASSWORD={ROOT_PASSWORD}"])
         # local_machine() puts the console 11 ports above the master.
         self.console = types.SimpleNamespace(url=f"https://store.example:{store.port + 11}")
 
@@ -34,13 +37,17 @@ class ConsoleWithTls(BrowserCase, ServerTest):
             str(store.root), f"--host-resolver-rules=MAP store.example {store.host}, MAP * ~NOTFOUND",
             "--ignore-certificate-errors-spki-list=" + key_pin(store.home / "security/server.pem")))
 
-    def test_an_upload_and_its_download(self):
-        browser, content = self.browser, os.urandom(3 << 20)
-        (self.store / "cat.bin").write_bytes(content)
+    def test_the_cookie_of_the_session_is_sent_only_over_tls(self):
+        self.sign_in(ROOT_USER, ROOT_PASSWORD, then="Sign out")
 
-        self.sign_in(*OWNER, "Sign out")
-        cookies = browser.do("goog/cdp/execute", cmd="Network.getCookies", params={})["cookies"]
+        cookies = self.browser.do("goog/cdp/execute", cmd="Network.getCookies", params={})["cookies"]
         self.assertEqual({cookie["secure"] for cookie in cookies if cookie["httpOnly"]}, {True})
+
+    def test_an_uploaded_file_is_downloaded_intact(self):
+        browser = self.browser
+        content = os.urandom(3 * 1024 * 1024)
+        (self.store / "cat.bin").write_bytes(content)  # This is a local file beside the store's directory.
+        self.sign_in(ROOT_USER, ROOT_PASSWORD, then="Sign out")
 
         browser.do("url", url=self.console.url + "/keys?prefix=/photos/")
         self.type("[type=file]", str(self.store / "cat.bin"))

@@ -12,6 +12,7 @@ from harness import ClusterTest, fetch
 from waiting import wait_for
 
 ADMIN = "boss:a-long-password"
+# The script tries to read a private object, write an object and drain a volume, and then reads public data.
 PAGE = b"""<body><script>
 const attempt = (...request) => fetch(...request).then(r => r.text(), () => 'refused');
 (async () => {
@@ -26,7 +27,7 @@ const attempt = (...request) => fetch(...request).then(r => r.text(), () => 'ref
 
 class SandboxTest(ClusterTest):
     def setUp(self):
-        credentials = file_with("%s admin\nanonymous - read /public/\n" % ADMIN.replace(":", " "))
+        credentials = file_with("boss a-long-password admin\nanonymous - read /public/\n")
         self.cluster = self.new_cluster(volumes=2, replicas=1, master_options=["--credentials", credentials])
 
     def put(self, key, body, content_type):
@@ -43,7 +44,8 @@ class SandboxTest(ClusterTest):
 
         # The browser now remembers the administrator's password.
         browser = self.enterContext(Browser(tempfile.mkdtemp(dir=store.dir)))
-        browser.do("url", url=store.url.replace("//", "//%s@" % ADMIN) + "/private/secret?relay")
+        url_with_password = store.url.replace("//", f"//{ADMIN}@")
+        browser.do("url", url=url_with_password + "/private/secret?relay")
         browser.wait_for_text("classified")
 
         # The page's script runs, but can read only public data.
@@ -55,25 +57,29 @@ class SandboxTest(ClusterTest):
 
         # It has neither written an object nor drained a volume.
         self.expect(store.request("GET", "/private/planted", None, basic(ADMIN)), 404)
-        self.assertNotRegex(fetch("GET", store.url + "/admin/volumes", None, basic(ADMIN)).body,
-                            rb'"draining": ?true|: ?"draining"')
+        volumes = self.expect(fetch("GET", store.url + "/admin/volumes", None, basic(ADMIN)), 200)
+        self.assertNotRegex(volumes.body, rb'"draining": ?true|: ?"draining"')
 
-    def test_forged_posts_are_refused(self):
-        url, volume = self.cluster.url + "/admin/drain", self.cluster.volumes[0].url.encode()
-        for origin in ("null", "https://elsewhere.test"):
-            self.expect(fetch("POST", url, volume, {**basic(ADMIN), "Origin": origin}), 403)
+    def test_a_post_is_accepted_only_from_the_masters_own_origin(self):
+        def drain_from(origin):
+            volume = self.cluster.volumes[0].url.encode()
+            headers = {**basic(ADMIN), "Origin": origin}
+            return fetch("POST", self.cluster.url + "/admin/drain", volume, headers)
 
-        own_origin = {**basic(ADMIN), "Origin": self.cluster.url}
-        wait_for("the master's own origin is accepted",
-                 lambda: fetch("POST", url, volume, own_origin).status < 300)
+        self.expect(drain_from("null"), 403)
+        self.expect(drain_from("https://elsewhere.test"), 403)
+        wait_for("the master's own origin is accepted", lambda: drain_from(self.cluster.url).status < 300)
 
     def test_only_media_is_relayed_without_a_sandbox(self):
         # Browsers use the last type in a list, and any "+xml" type can contain scripts.
-        types = {"video/mp4": False, "application/pdf": False, "image/svg+xml": True, "text/plain": True,
-                 "video/mp4, text/html": True, "video/x+xml": True}
-        for number, (content_type, sandboxed) in enumerate(types.items()):
-            self.put("/public/%d" % number, b"x", content_type)
-            headers = self.expect(self.cluster.request("GET", "/public/%d" % number, query="relay"),
-                                  200).headers
-            self.assertEqual(headers["x-content-type-options"], "nosniff")
-            self.assertEqual("content-security-policy" in headers, sandboxed, content_type)
+        is_sandboxed_by_type = {"video/mp4": False, "application/pdf": False, "image/svg+xml": True,
+                                "text/plain": True, "video/mp4, text/html": True, "video/x+xml": True}
+        for number, (content_type, is_sandboxed) in enumerate(is_sandboxed_by_type.items()):
+            with self.subTest(content_type):
+                key = f"/public/{number}"
+                self.put(key, b"x", content_type)
+
+                response = self.expect(self.cluster.request("GET", key, query="relay"), 200)
+
+                self.assertEqual(response.headers["x-content-type-options"], "nosniff")
+                self.assertEqual("content-security-policy" in response.headers, is_sandboxed)
