@@ -36,9 +36,12 @@ class Keycloak:
     def __init__(self, test, realm):
         if not (HOME / "installed").exists():
             test.skipTest("needs Keycloak, which tools/deps.sh installs if it finds Maven")
-        port, (cert, key) = free_port(), CA.issue()
+
+        port = free_port()
+        cert, key = CA.issue()
         directory = test.enterContext(tempfile.TemporaryDirectory(prefix="larder-keycloak."))
-        self.base, self.ca = f"https://127.0.0.1:{port}", CA.cert
+        self.base = f"https://127.0.0.1:{port}"
+        self.ca = CA.cert
         self.url = self.base + "/realms/home"
         # Java is a child of kc.sh, and would outlive it without the namespace. A local cache opens no port.
         argv = ["unshare", "--pid", "--mount-proc", "--kill-child", f"{HOME}/bin/kc.sh", "start",
@@ -57,7 +60,7 @@ class Keycloak:
         self._create_realm({"realm": "home", "enabled": True, "accessTokenLifespan": 3600, **realm})
 
     def _create_realm(self, settings):
-        headers = {"Authorization": "Bearer " + self.token("setup", "master"),
+        headers = {"Authorization": "Bearer " + self.token("setup", realm="master"),
                    "Content-Type": "application/json"}
         response = fetch("POST", self.base + "/admin/realms", json.dumps(settings).encode(), headers,
                          timeout=300 * SLOW)

@@ -4,8 +4,8 @@ The tests of people use Chromium, and those of workloads use boto3 and aws. The 
 the console is not, so the browser sees two sites.
 
 In the console, "Sign out" shows that somebody is signed in, and only an administrator sees "Overview" and
-"Repair now". `header button` is the button that signs out. element(), click() and wait_for_text() wait until the page
-has what they name.
+"Repair now". element(), click() and type() wait for the element with a CSS selector. A sign-on ends when the
+provider sends the browser to the console's callback URL, with a one-time code and the sign-on's state.
 """
 import contextlib
 import datetime
@@ -37,7 +37,8 @@ import botocore.exceptions
 
 PACKAGES = pathlib.Path(VENV).with_name("oidc-provider")
 CLIENT_SECRET = "only+for/these:tests 100%"  # HTTP Basic authentication must encode it.
-ROOT_USER, ROOT_PASSWORD = "root", "only-for-these-tests"
+ROOT_USER = "root"
+ROOT_PASSWORD = "only-for-these-tests"
 # The store gives the group "photographers" the policy of that name, and makes "storage admins"
 # administrators. The workload "reader" gets the policy readonly by its name, and "stranger" gets nothing.
 GROUPS = {"ann": ["staff", "photographers"], "bob": ["storage admins"], "eve": ["staff", "readwrite"],
@@ -55,19 +56,29 @@ needs_provider = unittest.skipUnless((PACKAGES / "installed").exists(),
 
 
 class Site(contextlib.ExitStack):
-    """A provider, and a `larder server` that trusts it. The store has the buckets `photos` and `payroll`."""
+    """A provider, and a `larder server` that trusts it.
+
+    The store has the objects /photos/cat.txt and /payroll/salaries.txt. `url` is the console's address, and
+    `proxy_url` is its address behind a proxy that a test can start. With `has_redirect_uri`, every sign-on
+    returns to the proxy's address.
+    """
 
     def __init__(self, has_redirect_uri=False):
         super().__init__()
         self.has_redirect_uri = has_redirect_uri
 
     def __enter__(self):
-        port, self.proxy_port = free_port(), free_port()
+        port = free_port()
+        s3_port = port + 10
+        console_port = port + 11
         host = "127.1.%d.%d" % divmod(port, 256)  # No other test has this address, so its ports are free.
-        self.url, self.proxy_url = f"http://{host}:{port + 11}", f"https://{PROXY_NAME}:{self.proxy_port}"
+        self.url = f"http://{host}:{console_port}"
+        self.proxy_port = free_port()
+        self.proxy_url = f"https://{PROXY_NAME}:{self.proxy_port}"
+
         with contextlib.ExitStack() as stack:
-            self.store = Machine(["--listen", host, "--port", port, "--s3", port + 10,
-                                  "--console", port + 11])
+            self.store = Machine(["--listen", host, "--port", port, "--s3", s3_port,
+                                  "--console", console_port])
             self.store.host = host
             self.redirect_uris = [url + "/sign-in/callback" for url in (self.url, self.proxy_url)]
             if self.has_redirect_uri:
@@ -80,7 +91,8 @@ class Site(contextlib.ExitStack):
         return self
 
     def _start_provider(self, stack):
-        port, (cert, key) = free_port(), CA.issue()
+        port = free_port()
+        cert, key = CA.issue()
         settings = {"port": port, "cert": cert, "key": key, "secret": CLIENT_SECRET, "groups": GROUPS,
                     "redirectUris": self.redirect_uris,
                     "workloads": ["reader", "uploader", "stranger"]}
@@ -137,7 +149,7 @@ class PeopleTest(SiteTest, BrowserCase):
                      "MAP * ~NOTFOUND, EXCLUDE 127.1.*")
 
     def setUp(self):
-        self.console = self.site
+        self.console = self.site  # BrowserCase needs only its `url`.
         self.clear_cookies()
 
     def clear_cookies(self):
@@ -149,7 +161,7 @@ class PeopleTest(SiteTest, BrowserCase):
     def page_text(self):
         return self.browser.value("document.body.innerText")
 
-    def press_the_button(self, url=None):
+    def begin_sign_on(self, url=None):
         self.open(url or self.console.url)
         self.click("#sign-on")
 
@@ -158,16 +170,24 @@ class PeopleTest(SiteTest, BrowserCase):
         self.type("[name=password]", "any" + ENTER)
 
     def sign_on(self, person, then, url=None):
-        self.press_the_button(url)
+        """Signs on at the provider, and waits until the page has the text `then`."""
+        self.begin_sign_on(url)
         self.enter_password(person)
         self.click("[value=consent] + button")
         self.browser.wait_for_text(then)
 
+    def sign_out(self):
+        self.click("header button")
+        self.element("#sign-in")
+
     def pause_at_the_provider(self, person):
-        """Signs on, but returns the callback's URL instead of following it."""
+        """Signs on, but returns the callback's URL instead of following it.
+
+        While the browser has the cookie "pause", the provider shows that URL as the link #back.
+        """
         self.browser.do("goog/cdp/execute", cmd="Network.setCookie",
                         params={"url": self.site.provider.url, "name": "pause", "value": "1"})
-        self.sign_on(person, "Back to the console")
+        self.sign_on(person, then="Back to the console")
         return self.browser.value("back.href")
 
     def return_to(self, callback, then):
@@ -181,7 +201,7 @@ class PeopleTest(SiteTest, BrowserCase):
         self.open(self.console.url + "/keys")
         self.element("#sign-in")
 
-    def upload(self, url, name):
+    def assert_can_upload(self, url, name):
         path = pathlib.Path(self.home, name)
         path.write_text("uploaded")
         self.open(url + "/keys?prefix=/photos/")
@@ -192,22 +212,29 @@ class PeopleTest(SiteTest, BrowserCase):
         self.assertEqual(self.expect(self.site.request("GET", "/photos/" + name), 200).body, b"uploaded")
 
     def test_a_group_from_userinfo_gives_its_policy(self):
-        self.sign_on("ann", "Sign out")
+        self.sign_on("ann", then="Sign out")
+
         self.assertIn("ann", self.browser.value("document.querySelector('header').innerText"))
         self.assertIn("photos", self.page_text())
         self.assertNotIn("Overview", self.page_text())
-        self.upload(self.console.url, "dog.txt")
+        self.assert_can_upload(self.console.url, "dog.txt")
+
+        # The policy does not cover the other bucket.
         self.open(self.console.url + "/keys?prefix=/payroll/")
         self.browser.wait_for_text("Sign out")
         self.assertNotIn("salaries", self.page_text())
 
+    def test_ending_all_sessions_signs_a_person_out(self):
+        self.sign_on("ann", then="Sign out")
+
         self.site.store.run_larder("key", "end-sessions")
+
         self.expect_signed_out()
         self.click("#sign-on")  # The provider still knows the person, so it shows no page.
         self.browser.wait_for_text("Sign out")
 
     def test_the_settings_for_aws_and_rclone_work_as_printed(self):
-        self.sign_on("ann", "Sign out")
+        self.sign_on("ann", then="Sign out")
         self.browser.choose("My access key")
         self.browser.wait_for_text("Your temporary access key")
         self.element("body.scripted")  # The page's script sets this class.
@@ -218,127 +245,162 @@ class PeopleTest(SiteTest, BrowserCase):
                        "AWS_EC2_METADATA_DISABLED": "true", "https_proxy": f"http://127.0.0.1:{free_port()}"}
 
         # Each copied script lists the bucket, and sets up the tool for an upload.
-        for tool, upload in (("aws", 'aws --endpoint-url "$AWS_ENDPOINT_URL" s3 cp --quiet note s3://'),
-                             ("rclone", "rclone copyto note larder:")):
+        upload_by_tool = {"aws": 'aws --endpoint-url "$AWS_ENDPOINT_URL" s3 cp --quiet note s3://photos/aws',
+                          "rclone": "rclone copyto note larder:photos/rclone"}
+        for tool, upload in upload_by_tool.items():
+            # The copy button selects the script in the text area whose ID is the tool's name.
             self.click(f".copy:has(#{tool}) button")
             script = self.browser.value(f"{tool}.value.slice({tool}.selectionStart, {tool}.selectionEnd)")
             self.assertIn(self.site.store.settings["s3"], script)
-            done = run_command("sh", "-ec", f"{script}\n{upload}photos/{tool}", env=environment,
-                               cwd=self.home)
-            self.assertEqual([line.split()[-1] for line in done.stdout.splitlines()], ["photos"])
+
+            finished = run_command("sh", "-ec", f"{script}\n{upload}", env=environment, cwd=self.home)
+
+            listed_buckets = [line.split()[-1] for line in finished.stdout.splitlines()]
+            self.assertEqual(listed_buckets, ["photos"])
             self.assertEqual(self.site.request("GET", "/photos/" + tool).body, b"mine")
 
         # After signing out, going back does not show the secret key again.
-        self.click("header button")
-        self.element("#sign-in")
+        self.sign_out()
         self.browser.do("back")
         self.element("#sign-in")
 
-    def test_the_admin_value(self):
-        """bob's group is the value of --oidc-admin, so he administers the store, but not its access keys."""
-        self.sign_on("bob", "Repair now")
+    def test_the_group_in_oidc_admin_administers_the_store_but_not_its_access_keys(self):
+        self.sign_on("bob", then="Repair now")
+
         self.open(self.console.url + "/keys?prefix=/payroll/")
+
         self.browser.wait_for_text("salaries.txt")
         self.assertNotIn("Access keys", self.page_text())
 
     def test_another_person_signs_in_after_a_sign_out(self):
-        self.sign_on("bob", "Repair now")
-        self.click("header button")
-        self.element("#sign-in")
-        self.sign_on("ann", "Sign out")
+        self.sign_on("bob", then="Repair now")
+        self.sign_out()
+
+        self.sign_on("ann", then="Sign out")
         self.assertNotIn("Overview", self.page_text())
+
+        # Nobody has signed out since, so the provider shows no page at the next sign-on.
         self.site.store.run_larder("key", "end-sessions")
-        self.press_the_button()  # Nobody has signed out since, so the provider shows no page.
+        self.begin_sign_on()
         self.browser.wait_for_text("Sign out")
 
     def test_a_person_without_a_grant_sees_the_claims(self):
         """The group `readwrite` has the name of a policy, but --oidc-policies does not list it."""
-        self.sign_on("eve", "Single sign-on failed: the claim 'groups' (--oidc-claim) gives no valid policy")
-        for word in "from userinfo", "groups=['staff','readwrite']", "aud='console'":
-            self.assertIn(word, self.page_text())
+        refusal = "Single sign-on failed: the claim 'groups' (--oidc-claim) gives no valid policy"
+
+        self.sign_on("eve", then=refusal)
+
+        for detail in "from userinfo", "groups=['staff','readwrite']", "aud='console'":
+            self.assertIn(detail, self.page_text())
         self.expect_signed_out()
 
-    def test_a_person_cancels_at_the_provider(self):
-        self.press_the_button()
+    def test_a_person_who_cancels_at_the_provider_stays_signed_out(self):
+        self.begin_sign_on()
+
         self.click("[href$=abort]")
+
         self.browser.wait_for_text("access_denied")
         self.expect_signed_out()
 
     def test_a_callback_with_a_wrong_state_is_refused(self):
         callback = self.pause_at_the_provider("ann")
-        self.return_to(re.sub(r"state=\w+", "state=" + "0" * 64, callback), "the state does not match")
+        with_wrong_state = re.sub(r"state=\w+", "state=" + "0" * 64, callback)
+
+        self.return_to(with_wrong_state, then="the state does not match")
         self.expect_signed_out()
-        self.open(callback)  # Only the state was wrong.
+
+        # The original callback still works, so only the state was wrong.
+        self.open(callback)
         self.browser.wait_for_text("Sign out")
 
     def test_a_callback_from_another_browser_is_refused(self):
         callback = self.pause_at_the_provider("ann")
         self.clear_cookies()
-        self.return_to(callback, "no sign-in in progress")
+
+        self.return_to(callback, then="no sign-in in progress")
+
         self.expect_signed_out()
 
     def test_a_replayed_code_is_refused(self):
-        used = self.pause_at_the_provider("ann")
-        self.return_to(used, "Sign out")
-        self.click("header button")
-        self.element("#sign-in")
-        self.open(used)
+        used_callback = self.pause_at_the_provider("ann")
+        self.return_to(used_callback, then="Sign out")
+        self.sign_out()
+
+        self.open(used_callback)
         self.browser.wait_for_text("no sign-in in progress")
 
         # The provider refuses the used code even within a new sign-in, whose state is valid.
-        self.press_the_button()
+        self.begin_sign_on()
         self.enter_password("ann")
         self.element("#back")
-        with_a_valid_state = re.sub(r"code=[^&]+", re.search(r"code=[^&]+", used)[0],
-                                    self.browser.value("back.href"))
-        self.return_to(with_a_valid_state, "invalid_grant")
+        new_callback = self.browser.value("back.href")
+        used_code = re.search(r"code=[^&]+", used_callback)[0]
+        self.return_to(re.sub(r"code=[^&]+", used_code, new_callback), then="invalid_grant")
         self.expect_signed_out()
 
     def start_proxy(self):
-        root, port = self.site.store.root, self.site.proxy_port
-        (root / "nginx.conf").write_text(NGINX % (port, *CA.issue(), self.console.url))
+        root = self.site.store.root
+        port = self.site.proxy_port
+        cert, key = CA.issue()
+        (root / "nginx.conf").write_text(NGINX % (port, cert, key, self.console.url))
         argv = [shutil.which("nginx") or "/usr/sbin/nginx", "-p", root, "-c", "nginx.conf", "-e", "stderr"]
         proxy = Server("nginx", argv, port, "/console.css", root / "nginx.log")
         proxy.url = "https://" + proxy.address
         self.addCleanup(proxy.kill)
         proxy.start()
 
-    def test_the_redirect_uri_has_another_name_than_the_browser(self):
-        self.site = self.console = self.enterContext(Site(has_redirect_uri=True))
-        self.start_proxy()
-        self.sign_on("bob", "Repair now")
-        self.assertEqual(self.browser.value("location.origin"), self.site.proxy_url)
-        self.click("header button")
-        self.element("#sign-in")
-        self.sign_on("ann", "photos")  # The sign-out counts under the first name too.
+    def use_own_site(self, **options):
+        """Replaces the shared provider and store for this test."""
+        self.site = self.enterContext(Site(**options))
+        self.console = self.site
 
-    def test_behind_a_proxy_that_provides_tls(self):
+    def test_a_sign_on_ends_at_the_redirect_uri_even_if_it_began_under_another_name(self):
+        self.use_own_site(has_redirect_uri=True)
         self.start_proxy()
-        self.sign_on("ann", "Sign out", self.site.proxy_url)
+
+        self.sign_on("bob", then="Repair now")
         self.assertEqual(self.browser.value("location.origin"), self.site.proxy_url)
-        cookies = self.browser.do("goog/cdp/execute", cmd="Network.getCookies", params={})["cookies"]
-        self.assertEqual([(cookie["secure"], cookie["httpOnly"]) for cookie in cookies], [(True, True)])
-        self.upload(self.site.proxy_url, "proxied.txt")
+
+        # The sign-out counts under the first name too, so the provider lets another person sign on.
+        self.sign_out()
+        self.sign_on("ann", then="photos")
+
+    def test_a_sign_on_works_behind_a_proxy_that_provides_tls(self):
+        self.start_proxy()
+
+        self.sign_on("ann", then="Sign out", url=self.site.proxy_url)
+
+        self.assertEqual(self.browser.value("location.origin"), self.site.proxy_url)
+        [cookie] = self.browser.do("goog/cdp/execute", cmd="Network.getCookies", params={})["cookies"]
+        self.assertTrue(cookie["secure"])
+        self.assertTrue(cookie["httpOnly"])
+        self.assert_can_upload(self.site.proxy_url, "proxied.txt")
 
     def test_an_access_key_works_while_the_provider_is_down(self):
-        self.site = self.console = self.enterContext(Site())
+        self.use_own_site()
         self.site.provider.kill()
         self.site.store.restart("data")
-        self.press_the_button()
+
+        # The console and `larder status` name the provider that does not respond.
+        self.begin_sign_on()
         self.browser.wait_for_text("Single sign-on failed")
         self.assertIn(self.site.provider.url, self.page_text())
-        self.sign_in(ROOT_USER, ROOT_PASSWORD, "Sign out")
-        self.upload(self.console.url, "with-a-key.txt")
-        self.assertIn(self.site.provider.url, self.site.store.run_larder("status", exit_status=ANY).stdout)
+        status = self.site.store.run_larder("status", exit_status=ANY)
+        self.assertIn(self.site.provider.url, status.stdout)
+
+        self.sign_in(ROOT_USER, ROOT_PASSWORD, then="Sign out")
+        self.assert_can_upload(self.console.url, "with-a-key.txt")
 
 
 class PlainHttpTest(BrowserCase):
     """Without TLS, a browser sends no Sec-Fetch headers to a name other than those of loopback."""
     BROWSER_FLAGS = (f"--host-resolver-rules=MAP {PROXY_NAME} 127.0.0.1, MAP * ~NOTFOUND, EXCLUDE 127.0.0.1",)
 
-    def test_neither_the_issuer_nor_the_console_has_tls(self):
-        issuer, secret, port = Issuer(tls=False), Secret().options, free_port()
+    def test_a_sign_on_works_if_neither_the_issuer_nor_the_console_has_tls(self):
+        issuer = Issuer(tls=False)  # This mock provider signs the browser on without a form.
         self.addCleanup(issuer.close)
+        secret = Secret().options
+        port = free_port()
         origin = f"http://{PROXY_NAME}:{port}"
         issuer.redirect_uri = origin + "/oauth_callback"
         store = self.new_cluster(**with_endpoint(
@@ -356,7 +418,7 @@ class PlainHttpTest(BrowserCase):
         for url in (origin, console.url):
             self.browser.do("url", url=url)
             self.click("#sign-on")
-            self.click("header button")
+            self.click("header button")  # This button signs out, so it appears only after a sign-on.
             self.element("#sign-in")
             self.assertEqual(self.browser.value("location.origin"), origin)
 
@@ -382,19 +444,26 @@ class WorkloadTest(SiteTest):
     def test_boto3_renews_its_key_with_the_new_token(self):
         self.use_token_of("reader")
         session = boto3.Session()
-        s3, target = session.client("s3"), {"Bucket": "photos", "Key": "boto3"}
+        s3 = session.client("s3")
+        target = {"Bucket": "photos", "Key": "boto3"}
         self.assertEqual(s3.get_object(Bucket="payroll", Key="salaries.txt")["Body"].read(), b"content")
-        first = session.get_credentials().access_key
+        readers_key = session.get_credentials().access_key
+
+        # A new token has no effect while boto3 still uses the reader's access key.
         self.use_token_of("uploader")
         with self.assertRaisesRegex(botocore.exceptions.ClientError, "AccessDenied"):
             s3.put_object(**target, Body=b"value")
 
         # boto3 renews a key that has less than 15 of its 60 minutes left. It has two references to its clock.
-        later = lambda: datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(minutes=46)
+        def later():
+            return datetime.datetime.now(datetime.timezone.utc) + datetime.timedelta(minutes=46)
+
         with (mock.patch("botocore.credentials._local_now", later),
               mock.patch.object(session.get_credentials(), "_time_fetcher", later)):
             s3.put_object(**target, Body=b"value")
-        self.assertNotEqual(session.get_credentials().access_key, first)
+
+        # The new access key has only the uploader's policy.
+        self.assertNotEqual(session.get_credentials().access_key, readers_key)
         self.assertEqual(s3.get_object(**target)["Body"].read(), b"value")
         with self.assertRaisesRegex(botocore.exceptions.ClientError, "AccessDenied"):
             s3.get_object(Bucket="payroll", Key="salaries.txt")
@@ -408,19 +477,31 @@ class WorkloadTest(SiteTest):
         return cached["Credentials"]["AccessKeyId"]
 
     def test_aws_renews_its_key_and_reads_a_new_token(self):
-        upload = "s3", "cp", "-", "s3://photos/aws"
+        upload = ["aws", "s3", "cp", "-", "s3://photos/aws"]
         self.use_token_of("reader")
-        self.assertIn("AccessDenied", run_command("aws", *upload, data="value", exit_status=FAILURE).stderr)
-        first = self.expire_the_cached_key()
-        self.assertEqual(run_command("aws", "s3", "cp", "s3://payroll/salaries.txt", "-").stdout, "content")
-        self.assertNotEqual(self.expire_the_cached_key(), first)
+        refusal = run_command(*upload, data="value", exit_status=FAILURE)
+        self.assertIn("AccessDenied", refusal.stderr)
+
+        # With the same token, aws gets another access key for the reader.
+        first_key = self.expire_the_cached_key()
+        download = run_command("aws", "s3", "cp", "s3://payroll/salaries.txt", "-")
+        self.assertEqual(download.stdout, "content")
+        second_key = self.expire_the_cached_key()
+        self.assertNotEqual(second_key, first_key)
+
+        # With a new token, the next access key may upload.
         self.use_token_of("uploader")
-        run_command("aws", *upload, data="value")
+        run_command(*upload, data="value")
         self.assertEqual(self.expect(self.site.request("GET", "/photos/aws"), 200).body, b"value")
 
-    def test_clients_show_why_a_token_is_refused(self):
-        for workload, audience, reason in (("stranger", "urn:larder", "AccessDenied.*stranger"),
-                                           ("reader", "urn:another", "InvalidIdentityToken.*urn:another")):
-            self.use_token_of(workload, audience=audience)
-            with self.assertRaisesRegex(botocore.exceptions.ClientError, reason):
-                boto3.Session().client("s3").list_buckets()
+    def test_boto3_names_a_workload_that_has_no_grant(self):
+        self.use_token_of("stranger")
+
+        with self.assertRaisesRegex(botocore.exceptions.ClientError, "AccessDenied.*stranger"):
+            boto3.Session().client("s3").list_buckets()
+
+    def test_boto3_names_the_wrong_audience_of_a_token(self):
+        self.use_token_of("reader", audience="urn:another")
+
+        with self.assertRaisesRegex(botocore.exceptions.ClientError, "InvalidIdentityToken.*urn:another"):
+            boto3.Session().client("s3").list_buckets()

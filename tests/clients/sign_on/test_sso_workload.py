@@ -22,7 +22,18 @@ iss='https://token.actions.githubusercontent.com'
 
 
 class Job(SsoPageTest):
-    def run_on(self, branch):
+    def setUp(self):
+        """Prepares the store as the manual says, which gives access to the jobs of the branch main."""
+        super().setUp()
+        self.env["PATH"] = f"{VENV}/bin:{self.env['PATH']}"
+        shutil.copy(self.store.home / "security/ca.pem", self.store.top)
+        (self.store / "cat.jpg").write_text("meow")
+
+        # The job fetches a token and uploads cat.jpg.
+        *setup, self.job, self.expected_output = workload("Jobs on GitHub")
+        self.follow(setup)
+
+    def use_runner_of(self, branch):
         """Gives the job the environment of a GitHub runner, whose tokens are for this branch."""
         token = self.issuer.token(sub=SUBJECT + branch, aud="larder")
         self.issuer.responses["/job"] = 200, {}, {"value": token}
@@ -30,35 +41,46 @@ class Job(SsoPageTest):
                         ACTIONS_ID_TOKEN_REQUEST_TOKEN="any", CURL_CA_BUNDLE=self.issuer.ca,
                         RUNNER_TEMP=str(self.store.top), AWS_EC2_METADATA_DISABLED="true")
 
-    def test_give_a_ci_job_access(self):
-        self.env["PATH"] = f"{VENV}/bin:{self.env['PATH']}"
-        shutil.copy(self.store.home / "security/ca.pem", self.store.top)
-        (self.store / "cat.jpg").write_text("meow")
-        # `job` fetches a token and uploads cat.jpg, and `shown` is its expected output.
-        *setup, job, shown = workload("Jobs on GitHub")
-        self.follow(setup)
+    def assert_job_succeeds(self):
+        self.follow([self.job, self.expected_output])
 
-        # Only the branch main gets access.
-        self.run_on("draft")
-        refused = self.shell(job[1])
-        self.assertNotEqual(refused.returncode, 0)
-        self.assertEqual(refused.stdout.split(), self.localize(REFUSAL).split())
+    def run_failing_job(self):
+        """Returns the job's output on one line."""
+        _kind, script = self.job
+        finished = self.shell(script)
+        self.assertNotEqual(finished.returncode, 0)
+        return " ".join(finished.stdout.split())
 
-        self.run_on("main")
-        self.follow([job, shown])
+    def test_only_a_job_of_the_branch_main_gets_access(self):
+        self.use_runner_of("draft")
+        output = self.run_failing_job()
+        self.assertEqual(output.split(), self.localize(REFUSAL).split())
+
+        self.use_runner_of("main")
+        self.assert_job_succeeds()
         self.assertEqual(self.store.run_larder("get", "photos/cat.jpg").stdout, "meow")
 
-        # After all sessions have ended, the job works again once it drops its cached access key.
-        self.follow(end_sessions())
-        self.assertNotEqual(self.shell(job[1]).returncode, 0)
-        shutil.rmtree(self.store / ".aws/cli/cache")
-        self.follow([job, shown])
+    def test_after_all_sessions_have_ended_a_job_needs_a_new_access_key(self):
+        self.use_runner_of("main")
+        self.assert_job_succeeds()
 
-        # The job also works if its issuer is the second of two.
-        people = Issuer(tls=False)
-        self.addCleanup(people.close)
-        self.config.write_text(self.config.read_text().replace(self.issuer.url, people.url))
-        (kind, script), = blocks("Several issuers")
-        self.follow([(kind, script.replace("audience=", f"ca={self.issuer.ca} audience="))])
+        # The store refuses the upload itself, because aws signs it with its cached access key.
+        self.follow(end_sessions())
+        output = self.run_failing_job()
+        self.assertRegex(output, r"An error occurred \(\w+\) when calling the PutObject operation")
+
         shutil.rmtree(self.store / ".aws/cli/cache")
-        self.follow([job, shown])
+        self.assert_job_succeeds()
+
+    def test_a_job_gets_access_if_its_issuer_is_the_second_of_two(self):
+        self.use_runner_of("main")
+        first_issuer = Issuer(tls=False)
+        self.addCleanup(first_issuer.close)
+        self.config.write_text(self.config.read_text().replace(self.issuer.url, first_issuer.url))
+
+        # The manual's script adds the job's issuer again. Unlike GitHub, the mock issuer needs its own CA.
+        [(kind, script)] = blocks("Several issuers")
+        script = script.replace("audience=", f"ca={self.issuer.ca} audience=")
+        self.follow([(kind, script)])
+
+        self.assert_job_succeeds()
