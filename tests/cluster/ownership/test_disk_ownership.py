@@ -4,7 +4,8 @@ Each disk has an owner file, which names its store and the epoch that may change
 master on its index. A master must claim a disk by writing that file before it uses the disk.
 
 An orphan is a file that no record in the index refers to. The master's audit removes orphans, so a master
-with the wrong index could destroy objects. The tests run that audit with scrub().
+with the wrong index could destroy objects. catch_up() waits until the master has seen the current state of
+its volumes.
 """
 import json
 import os
@@ -62,80 +63,93 @@ class OwnersTest(ClusterTest):
 
         return wait_for(f"each volume's reason has {texts}", matching_reasons)
 
-    def scrub(self, server):
+    def run_audit(self, master):
         """Runs a complete audit at full speed."""
-        rounds = admin_page(server, "status")["audit"]["rounds"]
-        self.expect(fetch("POST", server.url + "/admin/scrub"), 204)
-        wait_for("an audit is over", lambda: admin_page(server, "status")["audit"]["rounds"] > rounds)
+        rounds = admin_page(master, "status")["audit"]["rounds"]
+        self.expect(fetch("POST", master.url + "/admin/scrub"), 204)
+        wait_for("an audit is over", lambda: admin_page(master, "status")["audit"]["rounds"] > rounds)
 
-    def fill(self, cluster, count=20, name="v"):
-        values = {"/%s/%d" % (name, number): os.urandom(100) for number in range(count)}
+    def put_objects(self, cluster, folder="v", count=20):
+        """Stores random objects as /FOLDER/0, /FOLDER/1 and so on, and returns their contents by key."""
+        values = {f"/{folder}/{number}": os.urandom(100) for number in range(count)}
         for key, value in values.items():
             self.expect(cluster.put(key, value), 201, 204)
         return values
+
+    def restart_and_copy_index(self, cluster):
+        """Stops the master, copies its index, and starts it again. Returns the path of the copy."""
+        cluster.catch_up()
+        cluster.master.stop()
+        copy = shutil.copytree(cluster.path("index"), cluster.path("copy"))
+        self.start_master_again(cluster)
+        return copy
 
     def assert_intact(self, cluster, values):
         for key, value in values.items():
             self.assertEqual(self.expect(cluster.get(key), 200).body, value)
             self.assertEqual(len(cluster.places_with(key)), cluster.replicas, key)
 
-    def test_second_store(self):
-        """A second master with its own index claims no volume that is in use, and names the volumes' store.
-        That does not change when the first master stops."""
+    def test_a_second_store_claims_no_volume_of_the_first(self):
         cluster = self.new_cluster(master_options=QUICK_CLEANUP)
-        values = self.fill(cluster)
+        values = self.put_objects(cluster)
+        store_id = owner(cluster.volumes[0])["store"]
 
-        # While the first master runs, the second refuses writes and its scrub removes nothing.
+        # A master with a new index names the volumes' store and its master.
         second = self.start_second_master(cluster, cluster.path("other"), *QUICK_CLEANUP)
-        store = owner(cluster.volumes[0])["store"]
-        reasons = self.wait_for_reasons(second, "belongs to store " + store, "is --db right?",
+        reasons = self.wait_for_reasons(second, "belongs to store " + store_id, "is --db right?",
                                         "larder rebuild")
-        self.assertIn("127.0.0.1:%d" % cluster.port, reasons[0])
+        self.assertIn(cluster.master.address, reasons[0])
+
+        # While the first master runs, the second refuses writes and its audit removes nothing.
         self.expect(fetch("PUT", second.url + "/x/y", b"mine"), 503)
-        self.scrub(second)
+        self.run_audit(second)
         self.assert_intact(cluster, values)
 
         # The same holds after the first master has stopped.
         cluster.master.stop()
-        self.scrub(second)
+        self.run_audit(second)
         self.expect(fetch("PUT", second.url + "/x/y", b"mine"), 503)
 
         second.stop()
         self.start_master_again(cluster)
         self.assert_intact(cluster, values)
 
-    def test_older_copy(self):
-        """An older copy of the index starts after the master of the newer index was stopped or killed."""
+    def assert_index_is_refused_as_older(self, cluster, index):
+        """Runs a master on this index, which must report that it is outdated, and refuse a delete."""
+        old_master = self.start_second_master(cluster, index, *QUICK_CLEANUP)
+        self.wait_for_reasons(old_master, "this index is older than", "verify --repair")
+        wait_for("the index counts as restored", lambda: admin_page(old_master, "status")["restored"])
+        self.expect(fetch("DELETE", old_master.url + "/before/1"), 503)
+        old_master.stop()
+
+    def test_an_older_copy_of_the_index_changes_nothing(self):
         cluster = self.new_cluster(master_options=QUICK_CLEANUP)
-        values = self.fill(cluster, name="before")
-        cluster.catch_up()
+        values = self.put_objects(cluster, folder="before")
+        older_index = self.restart_and_copy_index(cluster)
+        values |= self.put_objects(cluster, folder="after")
+
+        # The copy starts after a clean stop of the newer index.
         cluster.master.stop()
-        shutil.copytree(cluster.path("index"), cluster.path("copy"))
+        self.assert_index_is_refused_as_older(cluster, older_index)
         self.start_master_again(cluster)
-        values.update(self.fill(cluster, name="after"))
+        self.assert_intact(cluster, values)
 
-        # The older copy reports that it is outdated and refuses a delete, so nothing is lost.
-        for end in (cluster.master.stop, cluster.master.kill):
-            end()
-            old = self.start_second_master(cluster, cluster.path("copy"), *QUICK_CLEANUP)
-            self.wait_for_reasons(old, "this index is older than", "verify --repair")
-            wait_for("the index counts as restored", lambda: admin_page(old, "status")["restored"])
-            self.expect(fetch("DELETE", old.url + "/before/1"), 503)
-            old.stop()
-            self.start_master_again(cluster)
-            self.assert_intact(cluster, values)
+        # It starts again after a crash of the newer index.
+        cluster.master.kill()
+        self.assert_index_is_refused_as_older(cluster, older_index)
+        self.start_master_again(cluster)
+        self.assert_intact(cluster, values)
 
-    def test_older_index_is_repaired(self):
-        """The repair permanently recovers what the newer index wrote just before its master was killed."""
+    def test_the_repair_of_an_older_index_finds_what_was_written_just_before_a_crash(self):
         cluster = self.new_cluster(master_options=(*QUICK_CLEANUP, "--overwrite"))
-        values = self.fill(cluster, name="before")
+        values = self.put_objects(cluster, folder="before")
         cluster.catch_up()
         cluster.master.stop()
         shutil.copytree(cluster.path("index"), cluster.path("copy"))
 
         with racing():  # The master must write and die soon after its start.
             self.start_master_again(cluster)
-        values.update(self.fill(cluster, 30, "after"))
+        values.update(self.put_objects(cluster, folder="after", count=30))
         cluster.master.kill()
 
         # The older copy replaces the index, and the repair finds the objects that it lacks.
@@ -156,40 +170,43 @@ class OwnersTest(ClusterTest):
     def test_a_copy_of_the_current_index_refuses_writes(self):
         """A master starts on a copy of the current index while the first master is running."""
         cluster = self.new_cluster(master_options=QUICK_CLEANUP)
-        values = self.fill(cluster)
-        cluster.catch_up()
-        cluster.master.stop()
-        shutil.copytree(cluster.path("index"), cluster.path("copy"))
-        self.start_master_again(cluster)
+        values = self.put_objects(cluster)
+        copied_index = self.restart_and_copy_index(cluster)
 
-        copy = self.start_second_master(cluster, cluster.path("copy"), *QUICK_CLEANUP)
-        self.expect(fetch("PUT", copy.url + "/x/y", b"mine"), 503)
-        values.update(self.fill(cluster, name="more"))
+        second = self.start_second_master(cluster, copied_index, *QUICK_CLEANUP)
+        self.expect(fetch("PUT", second.url + "/x/y", b"mine"), 503)
 
-        copy.stop()
+        # The first master can still write.
+        values.update(self.put_objects(cluster, folder="more"))
+        second.stop()
         self.assert_intact(cluster, values)
 
     def test_a_restarted_master_reclaims_its_disks(self):
         """The master reclaims its disks at once after a stop, and after a second of inactivity after a
         kill."""
         cluster = self.new_cluster()
-        values = self.fill(cluster)
+        values = self.put_objects(cluster)
         epochs = {owner(cluster.volumes[0])["epoch"]}
 
-        for end in (cluster.master.stop, cluster.master.kill, cluster.master.kill):
-            end()
+        endings = {
+            "stop": cluster.master.stop,
+            "first-kill": cluster.master.kill,
+            "second-kill": cluster.master.kill,
+        }
+        for name, end_master in endings.items():
+            end_master()
             with racing():  # It must serve as soon as it reports that it is ready.
                 self.start_master_again(cluster)
-            values.update(self.fill(cluster, 3, str(len(epochs))))
+            values.update(self.put_objects(cluster, folder=name, count=3))
             epochs.add(owner(cluster.volumes[0])["epoch"])
 
         # Each start has begun a new epoch.
-        self.assertEqual(len(epochs), 4)
+        self.assertEqual(len(epochs), 1 + len(endings))
         self.assert_intact(cluster, values)
 
     def test_the_master_uses_restarted_volumes_again(self):
         cluster = self.new_cluster()
-        values = self.fill(cluster)
+        values = self.put_objects(cluster)
 
         for volume in cluster.volumes:
             volume.kill()
@@ -197,13 +214,13 @@ class OwnersTest(ClusterTest):
         wait_for("all volumes are up", lambda: volumes_up(cluster) == len(cluster.volumes))
         cluster.wait_master_ready()
 
-        values.update(self.fill(cluster, name="more"))
+        values.update(self.put_objects(cluster, folder="more"))
         self.assert_intact(cluster, values)
 
     def test_an_empty_index_claims_no_unowned_disk_with_objects(self):
         """A master starts with an empty index by mistake, on volumes that an earlier release has filled."""
         cluster = self.new_cluster(master_options=QUICK_CLEANUP)
-        values = self.fill(cluster)
+        values = self.put_objects(cluster)
 
         # An earlier release wrote no owner files.
         cluster.master.stop()
@@ -214,41 +231,47 @@ class OwnersTest(ClusterTest):
                     os.remove(os.path.join(folder, "owner"))
             volume.start()
 
-        # The master with the empty index refuses writes, and its scrub removes nothing.
+        # The master with the empty index refuses writes, and its audit removes nothing.
         empty = self.start_second_master(cluster, cluster.path("empty"), *QUICK_CLEANUP)
         self.wait_for_reasons(empty, "has objects but no owner", "larder rebuild")
-        self.scrub(empty)
+        self.run_audit(empty)
         self.expect(fetch("PUT", empty.url + "/x/y", b"mine"), 503)
 
         empty.stop()
         self.start_master_again(cluster)
         self.assert_intact(cluster, values)
 
-    def test_requests_without_an_epoch(self):
-        """A volume server accepts new files from requests without an epoch, and the audit never removes them.
-        Such requests can change the store's own objects only while the master is stopped."""
+    # A request has no epoch if it comes from a client such as curl, and not from a master.
+
+    def test_a_file_that_was_written_without_an_epoch_is_left_to_its_client(self):
         cluster = self.new_cluster(volumes=1, replicas=1, master_options=QUICK_CLEANUP)
         self.expect(cluster.put("/a/b", b"value"), 201)
-        volume = cluster.volumes[0]
-        ours = "http://" + cluster.record("/a/b")["volumes"][0] + file_path("/a/b")
-        loose = volume.url + "/sv00" + file_path("/by/hand")
+        url = cluster.volumes[0].url + "/sv00" + file_path("/by/hand")
 
-        # Files of other clients can be written, but the store's own files cannot be changed.
-        self.expect(fetch("PUT", loose, b"by hand"), 201)
-        self.expect(fetch("PUT", loose, b"by hand, too"), 204)
-        for method in ("PUT", "DELETE", "UNLINK"):
-            answer = self.expect(fetch(method, ours, b"other" if method == "PUT" else None), 403)
-            self.assertIn(b"belongs to the store", answer.body)
+        self.expect(fetch("PUT", url, b"by hand"), 201)
+        self.expect(fetch("PUT", url, b"by hand, too"), 204)
 
-        # The audit leaves both kinds of file alone.
-        self.scrub(cluster.master)
-        self.assertEqual(fetch("GET", loose).body, b"by hand, too")
+        # The index has no record of the file, but the audit does not take it for an orphan.
+        self.run_audit(cluster.master)
+        self.assertEqual(fetch("GET", url).body, b"by hand, too")
+
+        cluster.master.stop()
+        self.expect(fetch("DELETE", url), 204)
+
+    def test_a_request_without_an_epoch_changes_the_stores_file_only_while_the_master_is_stopped(self):
+        cluster = self.new_cluster(volumes=1, replicas=1, master_options=QUICK_CLEANUP)
+        self.expect(cluster.put("/a/b", b"value"), 201)
+        (place,) = cluster.record("/a/b")["volumes"]
+        url = "http://" + place + file_path("/a/b")
+
+        for method, body in ("PUT", b"other"), ("DELETE", None), ("UNLINK", None):
+            refusal = self.expect(fetch(method, url, body), 403)
+            self.assertIn(b"belongs to the store", refusal.body)
+        self.run_audit(cluster.master)
         self.assertEqual(cluster.get("/a/b").body, b"value")
 
-        # Both can be deleted once the master has stopped.
         cluster.master.stop()
-        self.expect(fetch("DELETE", ours), 204)
-        self.expect(fetch("DELETE", loose), 204)
+        self.expect(fetch("DELETE", url), 204)
 
     def test_the_audit_removes_the_stores_own_orphans(self):
         """The audit still removes a file that this store has written and then forgotten."""
@@ -265,11 +288,11 @@ class OwnersTest(ClusterTest):
             os.setxattr(orphan, name, os.getxattr(source, name))
 
         wait_for("the disk is claimed", lambda: owner(volume, "sv00"))
-        self.scrub(cluster.master)
+        self.run_audit(cluster.master)
         wait_for("the orphan is gone", lambda: not os.path.exists(orphan))
         self.assertEqual(cluster.get("/a/b").body, b"value")
 
-    def test_a_volume_is_offline_during_the_takeover_from_minikeyvalue(self):
+    def test_a_volume_that_misses_the_migration_from_minikeyvalue_is_accepted_later(self):
         """The master knows its volumes only from the command line, and one of them starts later."""
         cluster = self.new_cluster(volumes=3, start=False)
 
@@ -277,10 +300,11 @@ class OwnersTest(ClusterTest):
         values = {b"/mkv/%d" % number: b"value %d" % number for number in range(20)}
         records = {}
         for key, value in values.items():
-            places = placement(key, cluster.names(), 10)
+            places = placement(key, cluster.names(), cluster.subvolumes)
             records[key] = minikeyvalue.record(places, value)
             for place in places:
-                path = cluster.volume_of(place).dir + "/" + place.partition("/")[2] + mkv_path(key)
+                _address, _, disk = place.partition("/")
+                path = cluster.volume_of(place).dir + "/" + disk + mkv_path(key)
                 os.makedirs(os.path.dirname(path), exist_ok=True)
                 with open(path, "wb") as file:
                     file.write(value)
@@ -298,16 +322,18 @@ class OwnersTest(ClusterTest):
         self.start_master_again(cluster)
         wait_for("all volumes are up", lambda: volumes_up(cluster) == 3)
 
-    def test_removed_volume_is_free(self):
-        """A volume that was drained and removed can join another store, unlike a volume with objects."""
+    def test_a_drained_and_removed_volume_can_join_another_store(self):
         cluster = self.new_cluster(volumes=4, replicas=2, master_options=QUICK_CLEANUP)
-        self.fill(cluster)
+        self.put_objects(cluster)
 
         # Removing the volume releases all of its disks.
         leaving = cluster.volumes[0]
         cluster.run_larder("drain", "--wait", leaving.address)
-        wait_for("it can be removed", lambda: cluster.run_larder("remove-volume", leaving.address,
-                                                                 exit_status=ANY).exit_status == 0)
+
+        def try_to_remove():
+            return cluster.run_larder("remove-volume", leaving.address, exit_status=ANY).exit_status == 0
+
+        wait_for("the volume can be removed", try_to_remove)
         disks = cluster.admin("/admin/health", leaving)["subvolumes"]  # They are released one by one.
         wait_for("it has no owner", lambda: not any(owner(leaving, disk) for disk in disks))
 
@@ -323,9 +349,8 @@ class OwnersTest(ClusterTest):
         self.assertNotEqual(owner(leaving)["store"], owner(cluster.volumes[1])["store"])
 
     def test_a_disk_in_the_wrong_volume_is_left_alone(self):
-        """A disk that is mounted in the wrong volume is left alone, and reported."""
         cluster = self.new_cluster(volumes=2, replicas=1, master_options=QUICK_CLEANUP)
-        self.fill(cluster)
+        self.put_objects(cluster)
 
         # One disk moves from the first volume to the second.
         first, second = cluster.volumes
@@ -334,22 +359,22 @@ class OwnersTest(ClusterTest):
         disk = next(name for name in sorted(os.listdir(first.dir)) if name.startswith("sv"))
         shutil.rmtree(os.path.join(second.dir, disk), ignore_errors=True)
         # This file has the ID of the disk that the second volume expects under that name.
-        records = os.path.join(second.dir, ".larder", "subvolumes", disk)
-        if os.path.exists(records):
-            os.remove(records)
+        id_file = os.path.join(second.dir, ".larder", "subvolumes", disk)
+        if os.path.exists(id_file):
+            os.remove(id_file)
         shutil.move(os.path.join(first.dir, disk), os.path.join(second.dir, disk))
         self.assertTrue(any(path.startswith(disk + "/") for path in cluster.files(second)))
-        count = len(cluster.files(second))
+        files_before = cluster.files(second)
         for volume in cluster.volumes:
             volume.start()
 
-        # The master says where the disk belongs, and the scrub removes none of its files.
+        # The master says where the disk belongs, and the audit removes none of its files.
         advice = f"its location is {first.address}/{disk}: mount it there"
         wait_for("the master says where the disk belongs",
                  lambda: any(advice in volume["why"]
                              for volume in cluster.admin("/admin/volumes")["volumes"]))
-        self.scrub(cluster.master)
-        self.assertEqual(len(cluster.files(second)), count)
+        self.run_audit(cluster.master)
+        self.assertEqual(len(cluster.files(second)), len(files_before))
 
 
 if __name__ == "__main__":

@@ -16,8 +16,6 @@ OWNER_FILE = "/.larder/owner"
 
 
 class Handler(http.server.BaseHTTPRequestHandler):
-    """A WebDAV server that keeps its files in memory, and can delay one read of the owner file."""
-
     def respond(self, status, body=b""):
         try:
             self.send_response(status)
@@ -34,58 +32,87 @@ class Handler(http.server.BaseHTTPRequestHandler):
             server.delays_next_read = False
             server.delaying.set()
             server.proceed.wait()
-        self.respond(200 if body else 404, body or b"")
+
+        if body:
+            self.respond(200, body)
+        else:
+            self.respond(404)
 
     def do_PUT(self):
         server = self.server
         server.files[self.path] = self.rfile.read(int(self.headers["Content-Length"]))
-        server.delays_next_read = server.delays_after_write and not server.delaying.is_set()
+        if server.delays_read_after_next_write:
+            server.delays_read_after_next_write = False
+            server.delays_next_read = True
         self.respond(201)
 
     def log_message(self, *_):
         pass
 
 
+class WebDav(http.server.ThreadingHTTPServer):
+    """A WebDAV server that keeps its files in memory, and can delay one read of the owner file."""
+
+    def __init__(self):
+        super().__init__(("127.0.0.1", 0), Handler)
+        self.address = f"127.0.0.1:{self.server_port}"
+        self.files = {}
+        self.delays_read_after_next_write = False
+        self.delays_next_read = False
+        self.delaying = threading.Event()  # The server sets this when it holds a response back.
+        self.proceed = threading.Event()  # The test sets this to release the response.
+
+    def close(self):
+        self.proceed.set()
+        self.shutdown()
+        self.server_close()
+
+
 class LateOwnerWrites(ClusterTest):
-    def claim_during_read(self):
-        """Returns a store whose read of the owner file is delayed, while another store claims the volume."""
-        self.webdav = webdav = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler)
-        webdav.files, webdav.delays_after_write, webdav.delays_next_read = {}, False, False
-        webdav.delaying, webdav.proceed = threading.Event(), threading.Event()
-        threading.Thread(target=webdav.serve_forever, daemon=True).start()
-        for cleanup in (webdav.server_close, webdav.shutdown, webdav.proceed.set):
-            self.addCleanup(cleanup)
+    def setUp(self):
+        """Starts a store whose only volume is `self.webdav`."""
+        self.webdav = WebDav()
+        threading.Thread(target=self.webdav.serve_forever, daemon=True).start()
+        self.addCleanup(self.webdav.close)
 
-        address = "127.0.0.1:%d" % webdav.server_port
-        store = self.new_cluster(volumes=0, replicas=1, master_options=["--volumes", address], start=False)
-        store.master.start()
-        store.wait_master_ready()
+        self.store = self.new_cluster(volumes=0, replicas=1, start=False,
+                                      master_options=["--volumes", self.webdav.address])
+        self.store.master.start()
+        self.store.wait_master_ready()
 
-        # The read that follows the master's next write sees its own claim, but the response is held back.
-        webdav.delays_after_write = True
-        wait_for("the master reads the owner file", webdav.delaying.is_set)
-        other_store, other_epoch = "a" * 32, "b" * 32
-        # The fields are the store, the epoch, the index's sequence number, the disk and the master.
-        self.claim = f"{other_store} {other_epoch} 1 {address} other:1\n".encode()
-        webdav.files[OWNER_FILE] = self.claim
-        return store
+    def claim_for_another_store_during_a_read(self):
+        """Returns the other store's claim. The master's read stays held back, and has the master's own."""
+        self.webdav.delays_read_after_next_write = True
+        wait_for("the master reads the owner file", self.webdav.delaying.is_set)
+
+        store_id = "a" * 32
+        epoch = "b" * 32
+        sequence_number = 1
+        master_address = "other:1"
+        claim = f"{store_id} {epoch} {sequence_number} {self.webdav.address} {master_address}\n".encode()
+        self.webdav.files[OWNER_FILE] = claim
+        return claim
 
     def test_a_renewal_keeps_the_other_claim(self):
-        store = self.claim_during_read()
+        other_claim = self.claim_for_another_store_during_a_read()
+
         time.sleep(1.1)  # The delayed response is then more than a second old.
         self.webdav.proceed.set()
 
         def has_reacted():
-            is_overwritten = self.webdav.files[OWNER_FILE] != self.claim
-            return is_overwritten or store.admin("/admin/volumes")["volumes"][0]["state"] == "foreign"
+            is_overwritten = self.webdav.files[OWNER_FILE] != other_claim
+            (volume,) = self.store.admin("/admin/volumes")["volumes"]
+            return is_overwritten or volume["state"] == "foreign"  # That means it belongs to another store.
 
         wait_for("the master notices the claim, or overwrites it", has_reacted)
-        self.assertEqual(self.webdav.files[OWNER_FILE], self.claim)
+        self.assertEqual(self.webdav.files[OWNER_FILE], other_claim)
 
     def test_a_release_keeps_the_other_claim(self):
-        store = self.claim_during_read()
-        store.master.stop()
-        self.assertEqual(self.webdav.files[OWNER_FILE], self.claim)
+        other_claim = self.claim_for_another_store_during_a_read()
+
+        self.store.master.stop()
+
+        self.assertEqual(self.webdav.files[OWNER_FILE], other_claim)
 
 
 if __name__ == "__main__":

@@ -6,8 +6,9 @@ its replicas are gone. To give up a volume (`remove-volume --lost`) is to tell t
 return. A volume is "foreign" if the master refuses to use it because it is not the disk that the store
 expects.
 
-Each test starts with the keys /heal/0 to /heal/2 on all three volumes. wait_healed(..., 3) waits until every
-object has three intact replicas, and no other file exists.
+Each test starts with the keys /heal/0 to /heal/2 on all three volumes. `self.values` has the objects that
+should exist, and `self.volume` is the volume whose disk is changed. wait_healed() waits until every object
+has that many intact replicas, and no other file exists.
 """
 import os
 import pathlib
@@ -24,8 +25,8 @@ REFUSAL = "could bring back deleted or replaced objects"
 class OldDisksTest(HealingTest):
     def setUp(self):
         self.cluster = self.new_cluster(volumes=3, subvolumes=1, master_options=["--grace", "0s"])
-        self.old = self.cluster.volumes[0]
-        self.values = self.fill(self.cluster, 3)
+        self.volume = self.cluster.volumes[0]
+        self.values = self.fill(self.cluster, count=3)
         self.cluster.catch_up()
 
     def delete(self, key):
@@ -34,7 +35,7 @@ class OldDisksTest(HealingTest):
         wait_for("the deletion has left no trace", lambda: not self.cluster.record(key))
 
     def assert_add_refused(self, *options):
-        finished = self.cluster.run_larder("add-volume", *options, self.old.address, exit_status=1)
+        finished = self.cluster.run_larder("add-volume", *options, self.volume.address, exit_status=1)
         self.assertIn(REFUSAL, finished.stderr)
 
     def assert_rebuilds(self):
@@ -48,18 +49,24 @@ class OldDisksTest(HealingTest):
         cluster.start_master()
         self.assertEqual(sorted(cluster.list()["keys"]), sorted(self.values))
 
-    def swap_directory(self, away, back=None):
-        """Stops the old volume, renames its directory to `away`, and moves `back` into its place."""
-        self.old.stop()
-        os.rename(self.old.dir, self.cluster.path(away))
-        if back:
-            os.rename(self.cluster.path(back), self.old.dir)
+    def take_disk_out(self, name):
+        """Stops the volume, and moves its directory aside under this name. Returns the new path."""
+        self.volume.stop()
+        os.rename(self.volume.dir, self.cluster.path(name))
+        return self.cluster.path(name)
 
-    def give_up(self):
-        """Gives up the old volume, and then deletes a key of which it still has a replica."""
-        self.old.stop()
-        self.cluster.run_larder("remove-volume", "--lost", self.old.address)
-        self.delete("/heal/0")
+    def put_disk_in(self, path):
+        os.rename(path, self.volume.dir)
+
+    def start_as_replacement(self):
+        """Starts the volume, and makes the store accept and fill the disk that it now has."""
+        self.volume.start()
+        self.cluster.run_larder("add-volume", "--replace", self.volume.address)
+        self.wait_healed(self.cluster, self.values, copies=3)
+
+    def give_up_volume(self):
+        self.volume.stop()
+        self.cluster.run_larder("remove-volume", "--lost", self.volume.address)
 
     def start_foreign(self, volume):
         """Starts the volume, and checks that it becomes foreign and stays so."""
@@ -68,15 +75,16 @@ class OldDisksTest(HealingTest):
         self.cluster.catch_up()
         self.assertEqual(self.states(self.cluster)[volume.address], "foreign")
 
-    def test_a_disk_that_was_given_up_is_added_while_it_is_down(self):
+    def test_a_disk_that_was_given_up_and_added_while_down_returns_as_foreign(self):
         cluster = self.cluster
 
         # The volume can be added while it is down, but never as a replacement, and it returns as foreign.
-        self.give_up()
+        self.give_up_volume()
+        self.delete("/heal/0")  # The old disk keeps its replica.
         self.assert_add_refused("--replace")
-        cluster.run_larder("add-volume", self.old.address)
+        cluster.run_larder("add-volume", self.volume.address)
         self.assert_add_refused("--replace")
-        self.start_foreign(self.old)
+        self.start_foreign(self.volume)
         self.assert_add_refused("--replace")
 
         # A rebuild refuses it too.
@@ -86,76 +94,86 @@ class OldDisksTest(HealingTest):
                                       "--volumes", ",".join(cluster.names()), exit_status=1)
         self.assertIn(REFUSAL, finished.stderr)
         cluster.start_master(ready=False)
-        self.wait_state(cluster, self.old, "foreign")
+        self.wait_state(cluster, self.volume, "foreign")
 
         # An empty disk is welcome.
-        self.swap_directory("first")
-        self.old.start()
-        self.wait_healed(cluster, self.values, 3)
+        self.take_disk_out("first")
+        self.volume.start()
+        self.wait_healed(cluster, self.values, copies=3)
         cluster.catch_up()
         self.assert_rebuilds()
 
-    def test_a_disk_that_was_given_up_appears_at_another_address(self):
-        self.give_up()
-        self.assert_foreign_elsewhere(self.old.dir)
+    def test_a_disk_that_was_given_up_is_foreign_at_another_address(self):
+        self.give_up_volume()
+        self.delete("/heal/0")  # The old disk keeps its replica.
+        self.assert_foreign_elsewhere(self.volume.dir)
 
-    def test_a_disk_that_was_replaced_appears_at_another_address(self):
-        self.swap_directory("first")
-        self.old.start()
-        self.cluster.run_larder("add-volume", "--replace", self.old.address)
-        self.wait_healed(self.cluster, self.values, 3)
-        self.delete("/heal/0")
-        self.assert_foreign_elsewhere(self.cluster.path("first"))
+    def test_a_disk_that_was_replaced_is_foreign_at_another_address(self):
+        first_disk = self.take_disk_out("first")
+        self.start_as_replacement()
+        self.delete("/heal/0")  # The first disk keeps its replica.
+        self.assert_foreign_elsewhere(first_disk)
 
     def assert_foreign_elsewhere(self, directory):
-        """Serves the directory first as a new volume, and then as the replacement of an existing one."""
-        cluster = self.cluster
-        cluster.volumes[1].stop()
-        new_volume = cluster.new_volume(start=False)
-        for other, options in (new_volume, []), (cluster.volumes[1], ["--replace"]):
-            cluster.run_larder("add-volume", *options, other.address)
-            other.argv += ["--dir", directory]
-            self.start_foreign(other)
-            other.stop()
+        """Adds two other addresses while they are down, and then serves the directory from each."""
+        existing_volume = self.cluster.volumes[1]
+        existing_volume.stop()
+
+        # The directory appears as a new volume.
+        new_volume = self.cluster.new_volume(start=False)
+        self.cluster.run_larder("add-volume", new_volume.address)
+        new_volume.argv += ["--dir", directory]
+        self.start_foreign(new_volume)
+        new_volume.stop()
+
+        # It appears as the replacement of an existing volume.
+        self.cluster.run_larder("add-volume", "--replace", existing_volume.address)
+        existing_volume.argv += ["--dir", directory]
+        self.start_foreign(existing_volume)
+        existing_volume.stop()
 
     def test_a_disk_that_was_replaced_is_put_back_only_if_it_has_missed_nothing(self):
-        cluster = self.cluster
+        # An empty second disk replaces the first.
+        first_disk = self.take_disk_out("first")
+        self.start_as_replacement()
 
-        # The first disk is replaced by a second one, and is then put back.
-        for away, back in ("first", None), ("second", "first"):
-            self.swap_directory(away, back)
-            self.old.start()
-            cluster.run_larder("add-volume", "--replace", self.old.address)
-            self.wait_healed(cluster, self.values, 3)
+        # The first disk has missed nothing, so it can be put back.
+        second_disk = self.take_disk_out("second")
+        self.put_disk_in(first_disk)
+        self.start_as_replacement()
 
-        # The second disk misses a deletion, so it cannot be put back.
+        # The second disk misses a deletion, so it cannot be put back. It keeps all three files.
         self.delete("/heal/0")
-        self.swap_directory("first", "second")
+        self.take_disk_out("first")
+        self.put_disk_in(second_disk)
         self.assert_add_refused("--replace")
-        self.start_foreign(self.old)
+        self.start_foreign(self.volume)
         self.assert_add_refused("--replace")
-        self.assertEqual(len(cluster.files(self.old)), 3)
+        self.assertEqual(len(self.cluster.files(self.volume)), 3)
 
     def tombstone(self, key):
+        """Returns the path of the key's tombstone on the second volume."""
         return pathlib.Path(self.cluster.volumes[1].dir + "/.larder/tombstones" + file_path(key))
 
     def test_the_tombstones_of_another_index_are_removed(self):
         cluster = self.cluster
 
-        # A deleted key has a leftover file. Tombstones appear for it, for a live key and for a future key.
-        extra = pathlib.Path(self.old.dir + file_path("/heal/1"))
+        # A deleted key has a leftover file.
+        extra = pathlib.Path(self.volume.dir + file_path("/heal/1"))
         shutil.copy2(extra, cluster.path("saved"))
         self.delete("/heal/1")
         extra.parent.mkdir(parents=True, exist_ok=True)
         shutil.copy2(cluster.path("saved"), extra)
+
+        # Tombstones appear for a live key, for the deleted key, and for a key that is written later.
         for key in "/heal/0", "/heal/1", "/later":
             path = self.tombstone(key)
             path.parent.mkdir(parents=True, exist_ok=True)
             path.write_text("0\n")  # The object is deleted up to generation 0, its first version.
 
         # The repair keeps the live key despite its tombstone.
-        self.assertIn("tombstone /heal/0",
-                      cluster.run_larder("verify", "--settle", "1ms", exit_status=1).stdout)
+        finished = cluster.run_larder("verify", "--settle", "1ms", exit_status=1)
+        self.assertIn("tombstone /heal/0", finished.stdout)
         finished = cluster.run_larder("verify", "--repair", "--settle", "1ms", exit_status=1)
         self.assertIn("/heal/0: kept", finished.stderr)
         self.assertIn("tombstone /heal/0", finished.stdout)
@@ -168,12 +186,15 @@ class OldDisksTest(HealingTest):
 
     def test_the_tombstones_of_an_unfinished_deletion_stay(self):
         cluster = self.cluster
-        self.old.stop()
+        self.volume.stop()
         self.soon(lambda: cluster.delete("/heal/0"), 204)
 
-        # The master refuses to remove the tombstone, and also refuses an address that is not a volume's.
-        # This request asks it to remove the key's tombstone from the volume at an address.
-        url = cluster.url + "/admin/findings?key=/heal/0&tombstone="
-        self.patiently(lambda: fetch("POST", url + cluster.volumes[1].address), 409)
-        self.expect(fetch("POST", url + cluster.master.address), 400)
+        def ask_to_remove_tombstone_from(server):
+            return fetch("POST", f"{cluster.url}/admin/findings?key=/heal/0&tombstone={server.address}")
+
+        # The master refuses, because the stopped volume still has a replica.
+        self.patiently(lambda: ask_to_remove_tombstone_from(cluster.volumes[1]), 409)
+        # It also refuses an address that is not a volume's.
+        self.expect(ask_to_remove_tombstone_from(cluster.master), 400)
+
         self.assertTrue(self.tombstone("/heal/0").exists())

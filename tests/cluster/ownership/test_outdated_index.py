@@ -11,25 +11,31 @@ import json
 import os
 import shutil
 import unittest
+from functools import partial
 
-from harness import fetch, free_port
+from harness import Server, fetch, free_port, server_command
 from healing import volume_states
 from masters import MastersTest
+from s3 import etag
 from tool_cases import BackupTest
 from waiting import wait_for
 
-NATIVE_LISTS = "/?list", "/b/?list&sizes", "/?unlinked"
-S3_LISTS = "/", "/b", "/b?list-type=2"
-# change() changes these objects. It deletes "again", and then writes it again.
-CHANGED = "deleted", "replaced", "unlinked", "again"
+NATIVE_LISTS = ("/?list", "/b/?list&sizes", "/?unlinked")
+S3_LISTS = ("/", "/b", "/b?list-type=2")
+CHANGED_NAMES = ("deleted", "replaced", "unlinked", "again")  # "again" is deleted, and then written again.
 
 
 class IndexTest(BackupTest):
     def new_s3_store(self, **options):
+        """Returns a store that keeps replaced files for an hour. Sets `self.s3_url` to its S3 endpoint."""
         port = free_port()
-        self.s3 = "http://127.0.0.1:%d" % port
+        self.s3_url = f"http://127.0.0.1:{port}"
         master_options = ["--s3", str(port), "--overwrite", "--grace", "1h"]
         return self.new_cluster(master_options=master_options, **options)
+
+    def assert_refused_as_outdated(self, response):
+        self.expect(response, 503)
+        self.assertIn(b"outdated copy", response.body)
 
     def wait_until_refused(self, url, cause):
         """Waits until a GET is refused for this cause."""
@@ -40,8 +46,11 @@ class IndexTest(BackupTest):
         wait_for(f"{url} is refused", is_refused)
 
     def assert_lists_refused(self, store, cause):
-        for url in [store.url + path for path in NATIVE_LISTS] + [self.s3 + path for path in S3_LISTS]:
-            self.wait_until_refused(url, cause)
+        for path in NATIVE_LISTS:
+            self.wait_until_refused(store.url + path, cause)
+        for path in S3_LISTS:
+            self.wait_until_refused(self.s3_url + path, cause)
+
         for options in [], ["--long"], ["--sizes"]:
             listing = store.run_larder("ls", *options, exit_status=1)
             self.assertEqual(listing.stdout, "")
@@ -49,12 +58,14 @@ class IndexTest(BackupTest):
 
 
 class ChangedObjectsTest(IndexTest):
-    def fill(self, store):
-        for name in "same", *CHANGED:
+    def put_old_objects(self, store):
+        for name in "same", *CHANGED_NAMES:
             self.expect(store.put("/b/" + name, "old"), 201)
-        self.etag = self.expect(fetch("HEAD", self.s3 + "/b/same"), 200).headers["etag"]
+        response = self.expect(fetch("HEAD", self.s3_url + "/b/same"), 200)
+        self.assertEqual(response.headers["etag"], etag(b"old"))
 
-    def change(self, store):
+    def change_objects(self, store):
+        """Changes the objects in CHANGED_NAMES, adds "new", and leaves "same" alone."""
         self.soon(lambda: store.delete("/b/deleted"), 204)
         self.soon(lambda: store.put("/b/replaced", "new"), 201)
         self.soon(lambda: store.request("UNLINK", "/b/unlinked"), 204)
@@ -63,31 +74,38 @@ class ChangedObjectsTest(IndexTest):
         self.expect(store.put("/b/new", "new"), 201)
 
     def assert_only_current_objects(self, store):
-        wait_for("all volumes are up",
-                 lambda: all(volume["state"] == "up" for volume in store.admin("/admin/volumes")["volumes"]))
-        for url in store.url + "/b/%s", store.url + "/b/%s?relay", self.s3 + "/b/%s":
-            unchanged = url % "same"
-            response = self.patiently(lambda unchanged=unchanged: fetch("GET", unchanged), 200)
+        """Checks that every kind of read serves the unchanged object, and refuses the others."""
+        wait_for("all volumes are up", lambda: set(volume_states(store).values()) == {"up"})
+        url_patterns = {
+            "native": store.url + "/b/{name}",
+            "native, without a redirect": store.url + "/b/{name}?relay",
+            "S3": self.s3_url + "/b/{name}",
+        }
+        for api, pattern in url_patterns.items():
+            unchanged_url = pattern.format(name="same")
+            response = self.patiently(partial(fetch, "GET", unchanged_url), 200)
             self.assertEqual(response.body, b"old")
-            for name in "new", *CHANGED:
-                with self.subTest(url=url % name):
-                    self.assertIn(b"outdated copy", self.expect(fetch("GET", url % name), 503).body)
-                    self.expect(fetch("HEAD", url % name), 503)
-                    self.expect(fetch("GET", url % name, headers={"If-None-Match": self.etag}), 503)
 
-    def assert_repaired(self, store):
+            for name in "new", *CHANGED_NAMES:
+                with self.subTest(api=api, name=name):
+                    url = pattern.format(name=name)
+                    self.assert_refused_as_outdated(fetch("GET", url))
+                    self.expect(fetch("HEAD", url), 503)
+                    self.expect(fetch("GET", url, headers={"If-None-Match": etag(b"old")}), 503)
+
+    def assert_repair_finds_current_keys(self, store):
         self.repair(store)
         self.assertEqual(store.list()["keys"], ["/b/again", "/b/new", "/b/replaced", "/b/same"])
 
     def test_an_outdated_copy_serves_only_current_objects(self):
         store = self.new_s3_store(volumes=2)
-        self.fill(store)
+        self.put_old_objects(store)
         store.catch_up()
         store.master.stop()
         shutil.copytree(store.path("index"), store.path("older"))
         store.client.close()
         store.start_master()
-        self.change(store)
+        self.change_objects(store)
 
         # The older copy refuses listings, and serves only the objects that are still current.
         self.lose_index(store)
@@ -95,7 +113,8 @@ class ChangedObjectsTest(IndexTest):
         store.start_master(ready=False)
         self.assert_lists_refused(store, b"outdated copy")
         self.assert_only_current_objects(store)
-        self.assertIn("/b/deleted", store.run_larder("verify", exit_status=1).stdout)
+        verification = store.run_larder("verify", exit_status=1)
+        self.assertIn("/b/deleted", verification.stdout)
 
         # Neither a backup nor an interrupted reconciliation makes the master trust the index again.
         self.backup(store)
@@ -105,68 +124,82 @@ class ChangedObjectsTest(IndexTest):
         store.start_master(ready=False)
         self.wait_until_refused(store.url + "/?list", b"outdated copy")
 
-        self.assert_repaired(store)
+        self.assert_repair_finds_current_keys(store)
 
     def test_a_restored_backup_serves_only_current_objects(self):
         store = self.new_s3_store(volumes=2)
-        self.fill(store)
-        path, _ = self.backup(store)
-        self.change(store)
+        self.put_old_objects(store)
+        backup, _ = self.backup(store)
+        self.change_objects(store)
 
         self.lose_index(store)
-        self.start_restored(store, path)
+        self.start_restored(store, backup)
 
         self.assert_only_current_objects(store)
         # Unlike an outdated copy, a restored backup still lists the five keys that it has.
-        self.assertEqual(len(store.list()["keys"]), 5)
-        self.assert_repaired(store)
+        self.assertEqual(len(store.list()["keys"]), len(["same", *CHANGED_NAMES]))
+        self.assert_repair_finds_current_keys(store)
 
-    def test_unusual_names_on_both_kinds_of_volume(self):
-        # A file's name is its key in base64. The first name has "/" and "+", and the second is too long for
-        # one file name. The third key is overwritten before the backup.
-        keys = "/b/???>>>", "/b/" + "long" * 100, "/b/k"
-        has_nginx = bool(shutil.which("nginx") or os.path.exists("/usr/sbin/nginx"))
-        for nginx in {False, has_nginx}:
-            store = self.new_s3_store(volumes=1, nginx=nginx)
-            for key in *keys, "/b/deleted", "/b/replaced":
-                self.expect(store.put(key, "old"), 201)
-            self.soon(lambda store=store: store.put("/b/k", "old"), 201)
-            path, _ = self.backup(store)
+    def assert_unusual_names_are_confirmed(self, store):
+        """Checks that a restored index serves unchanged objects with unusual file names, and no others."""
+        # A file's name is its key in base64.
+        with_slash_and_plus = "/b/???>>>"
+        too_long_for_one_name = "/b/" + "long" * 100
+        written_twice = "/b/k"
+        unchanged_keys = [with_slash_and_plus, too_long_for_one_name, written_twice]
+        changed_keys = ["/b/deleted", "/b/replaced"]
+        for key in unchanged_keys + changed_keys:
+            self.expect(store.put(key, "old"), 201)
+        self.soon(lambda: store.put(written_twice, "old"), 201)
+        backup, _ = self.backup(store)
 
-            self.soon(lambda store=store: store.delete("/b/deleted"), 204)
-            self.soon(lambda store=store: store.put("/b/replaced", "new"), 201)
-            self.lose_index(store)
-            self.start_restored(store, path)
+        self.soon(lambda: store.delete("/b/deleted"), 204)
+        self.soon(lambda: store.put("/b/replaced", "new"), 201)
+        self.lose_index(store)
+        self.start_restored(store, backup)
 
-            # The restored index serves the unchanged objects, and responds with 503 for the changed ones.
-            for key in keys:
-                self.assertEqual(self.expect(store.get(key), 200).body, b"old")
-            for key in "/b/deleted", "/b/replaced":
-                self.assertIn(b"outdated copy", self.expect(store.get(key), 503).body)
+        for key in unchanged_keys:
+            response = self.expect(store.get(key), 200)
+            self.assertEqual(response.body, b"old")
+        for key in changed_keys:
+            self.assert_refused_as_outdated(store.get(key))
 
-    def test_a_newer_version_in_another_directory(self):
+    def test_a_larder_volume_confirms_unusual_names(self):
+        self.assert_unusual_names_are_confirmed(self.new_s3_store(volumes=1))
+
+    @unittest.skipUnless(shutil.which("nginx") or os.path.exists("/usr/sbin/nginx"), "needs nginx")
+    def test_an_nginx_volume_confirms_unusual_names(self):
+        self.assert_unusual_names_are_confirmed(self.new_s3_store(volumes=1, nginx=True))
+
+    def test_a_newer_version_in_another_directory_is_noticed(self):
         """A file's name is its key in base64, which a slash or a great length splits into directories."""
+        def key_of_length(length, last_character):
+            return "/b/".ljust(length - 1, "k") + last_character
+
         # The long keys have 244, 248, 252 and 492 characters in base64. An overwrite appends a version number
         # to the name, and a name of more than 255 characters is split after every 250.
-        keys = ["/b/???>>>"] + ["/b/".ljust(length, "k") for length in (182, 185, 188, 368)]
+        lengths = (182, 185, 188, 368)
+        changed_keys = ["/b/???>>>"] + [key_of_length(length, "k") for length in lengths]
+        unchanged_keys = ["/b/???>>!"] + [key_of_length(length, "!") for length in lengths]
         store = self.new_s3_store(volumes=1)
-        kept = [key[:-1] + "!" for key in keys]
-        # Two of the keys that will not change are written twice, so that their names have a number.
-        for key in keys + kept + kept[1:3]:
-            self.soon(lambda key=key: store.put(key, "old"), 201)
-        path, _ = self.backup(store)
+        for key in changed_keys + unchanged_keys:
+            self.soon(partial(store.put, key, "old"), 201)
+        # Two of the unchanged keys are written twice, so that their names have a number.
+        for key in key_of_length(182, "!"), key_of_length(185, "!"):
+            self.soon(partial(store.put, key, "old"), 201)
+        backup, _ = self.backup(store)
 
-        for key in keys:
-            self.soon(lambda key=key: store.put(key, "new"), 201)
+        for key in changed_keys:
+            self.soon(partial(store.put, key, "new"), 201)
         self.lose_index(store)
-        self.start_restored(store, path)
+        self.start_restored(store, backup)
 
-        # The restored index serves the unchanged keys, and notices every newer version.
-        for key in kept:
-            self.assertEqual(self.patiently(lambda key=key: store.get(key), 200).body, b"old")
-        for key in keys:
+        for key in unchanged_keys:
+            response = self.patiently(partial(store.get, key), 200)
+            self.assertEqual(response.body, b"old")
+        for key in changed_keys:
             with self.subTest(length=len(key)):
-                self.assertIn(b"outdated copy", self.expect(store.get(key), 503).body)
+                self.assert_refused_as_outdated(store.get(key))
 
     def test_a_repair_of_a_current_index_still_lists(self):
         store = self.new_s3_store(volumes=1)
@@ -176,35 +209,35 @@ class ChangedObjectsTest(IndexTest):
         self.assertEqual(store.list()["keys"], ["/b/k"])
         self.expect(store.get("/b/k"), 200)
 
-    def test_a_running_master_is_superseded(self):
+    def test_a_running_master_stops_serving_when_a_copy_of_its_index_takes_over(self):
         store = self.new_s3_store(volumes=1)
         self.expect(store.put("/b/k", "x"), 201)
-        first, first_url, first_port = store.master, store.url, store.port
-
-        # A second master starts on a copy of the index while the first master is paused.
         store.catch_up()
-        first.pause()
-        shutil.copytree(store.path("index"), store.path("copy"))
-        store.port = free_port()
-        second = store.new_master(options=[])
-        second.argv[second.argv.index("--db") + 1] = store.path("copy")
-        second.log = store.path("second.log")
-        store.port = first_port
+
+        port = free_port()
+        argv = server_command("larder-master", "--port", str(port), "--db", store.path("copy"),
+                              "--replicas", str(store.replicas), "--subvolumes", str(store.subvolumes),
+                              "--volumes", store.volumes[0].address)
+        second = Server("second", argv, port, "/admin/health", store.path("second.log"))
         self.addCleanup(second.stop)
+
+        # The second master starts on a copy of the index while the first master is paused.
+        store.master.pause()
         try:
+            shutil.copytree(store.path("index"), store.path("copy"))
             second.start()
             wait_for("the copy writes", lambda: fetch("PUT", second.url + "/b/new", b"x").status == 201)
         finally:
-            first.resume()
+            store.master.resume()
 
         # The first master then refuses reads and listings.
-        for url in first_url + "/b/new", first_url + "/?list", self.s3 + "/b/k":
+        for url in store.url + "/b/new", store.url + "/?list", self.s3_url + "/b/k":
             self.wait_until_refused(url, b"newer copy")
 
 
 class EmptyIndexTest(IndexTest):
-    def lost_index(self):
-        """Returns a store whose index is lost and whose only volume is stopped."""
+    def store_with_lost_index(self):
+        """Returns a store whose index is lost and whose only volume, which has /b/k, is stopped."""
         store = self.new_s3_store(volumes=1, replicas=1)
         self.expect(store.put("/b/k", "x"), 201)
         self.lose_index(store)
@@ -215,8 +248,13 @@ class EmptyIndexTest(IndexTest):
         """The master cannot tell whether the old volume's key exists, until that volume is given up."""
         self.wait_until_refused(store.url + "/b/k", b"another store")
         self.assert_lists_refused(store, b"another store")
-        for answer in store.delete("/b/k"), fetch("PUT", self.s3 + "/b/k", b"y", {"If-Match": '"tag"'}):
-            self.assertIn(b"another store", self.expect(answer, 503).body)
+
+        refused_delete = self.expect(store.delete("/b/k"), 503)
+        self.assertIn(b"another store", refused_delete.body)
+        refused_put = self.expect(fetch("PUT", self.s3_url + "/b/k", b"y", {"If-Match": '"tag"'}), 503)
+        self.assertIn(b"another store", refused_put.body)
+
+        # The caller has written this object with the new index, so there is no doubt about it.
         self.expect(store.get("/b/new"), 200)
 
         old.stop()
@@ -226,9 +264,9 @@ class EmptyIndexTest(IndexTest):
         store.run_larder("remove-volume", "--lost", old.address)
         self.patiently(lambda: store.get("/b/k"), 404)
 
-    def test_a_listed_volume_is_down(self):
+    def test_no_key_counts_as_absent_while_a_listed_volume_is_down(self):
         """The empty index starts with one new volume, while the volume with the objects is down."""
-        store = self.lost_index()
+        store = self.store_with_lost_index()
         old = store.volumes[0]
         store.new_volume()
         store.master = store.new_master()
@@ -236,14 +274,15 @@ class EmptyIndexTest(IndexTest):
 
         self.wait_until_refused(store.url + "/b/k", b"most of its volumes have not responded")
         self.assert_lists_refused(store, b"most of its volumes have not responded")
-        self.expect(fetch("PUT", self.s3 + "/bucket"), 200)  # It may be a new store.
-        self.expect(fetch("GET", self.s3 + "/bucket"), 200)
+        self.expect(fetch("PUT", self.s3_url + "/bucket"), 200)  # It may be a new store.
+        self.expect(fetch("GET", self.s3_url + "/bucket"), 200)
         self.expect(store.put("/b/new", "x"), 201)
 
         old.start()
         self.assert_doubts_until_removed(store, old)
 
     def test_a_new_store_works_while_a_minority_of_its_volumes_is_down(self):
+        # Wipe the index and the volumes, and start again without the first volume.
         store = self.new_s3_store(volumes=3, replicas=2)
         self.lose_index(store)
         for volume in store.volumes:
@@ -256,8 +295,8 @@ class EmptyIndexTest(IndexTest):
         self.patiently(lambda: store.get("/b/k"), 404)
         self.assertEqual(store.run_larder("ls").stdout, "")
 
-    def test_volumes_register_late(self):
-        store = self.lost_index()
+    def test_no_key_counts_as_absent_once_the_old_volume_has_registered(self):
+        store = self.store_with_lost_index()
         old = store.volumes[0]
         store.master = store.new_master(volumes=[])
         store.start_master(ready=False)

@@ -14,6 +14,8 @@ from harness import ClusterTest, fetch, file_path
 from timing import no_stalls
 from waiting import wait_for
 
+ACTIVE_SECONDS = 1  # An owner counts as active for this long after each of its requests.
+
 
 class OwnerChecks(ClusterTest):
     def test_a_file_whose_attributes_cannot_be_read_is_protected(self):
@@ -23,6 +25,7 @@ class OwnerChecks(ClusterTest):
         path = store.volumes[0].dir + file_path("/k")
         self.expect(fetch("DELETE", url), 403)
 
+        # The volume server needs the attributes to tell whether the file is the store's.
         for name in os.listxattr(path):
             os.setxattr(path, name, b"1" * 1000)  # Too long to read: getxattr() fails with ERANGE.
         self.expect(fetch("DELETE", url), 500)
@@ -36,32 +39,33 @@ class OwnerChecks(ClusterTest):
         volume = store.volumes[0]
         store.master.kill()  # The test sends its heartbeat, so that no other one arrives.
 
-        def disk_health(**headers):
-            response = fetch("GET", volume.url + "/admin/health?owners", None, headers)
-            return json.loads(response.body)["subvolumes"][""]
+        def disk_health(headers=None):
+            response = fetch("GET", volume.url + "/admin/health?owners", headers=headers)
+            return json.loads(response.body)["subvolumes"][""]  # The volume's only disk has no name.
 
-        # The owner line's second and third fields are the epoch, which identifies one run of a master, and
-        # the index's sequence number. A request with these in Larder-Turn counts as the owner's.
-        epoch = " ".join(disk_health()["owner"].split()[1:3])
+        # The epoch identifies one run of a master. A request with this header counts as the owner's.
+        _store_id, epoch, sequence_number, *_ = disk_health()["owner"].split()
+        as_owner = {"Larder-Turn": f"{epoch} {sequence_number}"}
 
-        def pause_after_heartbeat():
+        def pause_soon_after_heartbeat():
+            """Returns false if a busy machine has delayed the pause, so that another attempt is needed."""
             volume.resume()
             began = time.monotonic()
-            disk_health(**{"Larder-Turn": epoch})
+            disk_health(headers=as_owner)
             volume.pause()
-            return time.monotonic() - began < 0.3
+            return time.monotonic() - began < 0.3 * ACTIVE_SECONDS
 
-        wait_for("the volume pauses soon after a heartbeat", pause_after_heartbeat)
+        wait_for("the volume pauses soon after a heartbeat", pause_soon_after_heartbeat)
+        time.sleep(1.1 * ACTIVE_SECONDS)
 
-        # The volume stalls for longer than the second after which an owner counts as inactive.
-        time.sleep(1.1)
         # The request is already waiting when the volume resumes, so it sees the state just after the stall.
         with socket.create_connection(("127.0.0.1", volume.port)) as connection:
             connection.sendall(b"GET /admin/health?owners HTTP/1.0\r\n\r\n")
             volume.resume()
-            self.assertIn(b'"heard":true', connection.makefile("rb").read())
+            response = connection.makefile("rb").read()
+        self.assertIn(b'"heard":true', response)
 
-        wait_for("the silent owner becomes inactive", lambda: not disk_health()["heard"])
+        wait_for("the owner becomes inactive without further heartbeats", lambda: not disk_health()["heard"])
 
 
 if __name__ == "__main__":

@@ -19,7 +19,7 @@ from healing import volume_states
 from shards import Shards, ShardsTest
 from timing import no_stalls, racing
 from tool_cases import BackupTest
-from waiting import LIMIT, patience, wait_for, wait_for_log
+from waiting import wait_for, wait_for_log
 
 REGISTRATION_WAIT = 1.5  # The seconds for which a master without volumes waits for them to register.
 READ_WAIT = 1.9  # A read waits at least this many seconds for the volumes to confirm the index.
@@ -32,10 +32,12 @@ def drop_connections(store):
 
 
 class WrongIndexTest(BackupTest):
-    def assert_reads_refused(self, store, s3):
-        native = [store.url + path for path in ("/b/k", "/?list", "/b/k?relay")]
-        for url in *native, s3 + "/b/k", s3 + "/b", s3 + "/":
-            self.expect(fetch("GET", url), 503)
+    def assert_reads_refused(self, store):
+        for path in "/b/k", "/?list", "/b/k?relay":
+            self.expect(fetch("GET", store.url + path), 503)
+        s3_url = "http://127.0.0.1:" + store.master.option("--s3")
+        for path in "/b/k", "/b", "/":
+            self.expect(fetch("GET", s3_url + path), 503)
         self.expect(fetch("HEAD", store.url + "/b/k"), 503)
         self.expect(fetch("DELETE", store.url + "/b/k"), 503)
         store.run_larder("ls", exit_status=1)
@@ -58,54 +60,57 @@ class WrongIndexTest(BackupTest):
         response = fetch("GET", store.url + "/b/k")
         return response, time.monotonic() - began
 
-    @no_stalls  # A stall lasts longer than REGISTRATION_WAIT.
-    def test_an_empty_index_refuses_reads(self):
-        """From the first moment on, whether the volumes are on the command line or register themselves."""
-        port = free_port()
-        store = self.new_cluster(volumes=2, master_options=["--s3", str(port)])
+    def store_whose_volumes_register(self):
+        """Returns a store with the object /b/k, whose volume servers announce themselves to the master."""
+        store = self.new_cluster(volumes=2, master_options=["--s3", str(free_port())])
         self.expect(store.put("/b/k", "x"), 201)
         for volume in store.volumes:
             volume.stop()
             volume.argv += ["--master", store.master.address]
             volume.start()
             wait_for_log(volume, "result=registered")
+        return store
 
-        # The volumes register themselves. If they are too slow for that, the master is right to assume a new
-        # store, and the attempt is repeated.
-        deadline = time.monotonic() + LIMIT * patience()
-        while True:
+    @no_stalls  # A stall lasts longer than REGISTRATION_WAIT.
+    def test_an_empty_index_refuses_even_its_first_read_if_the_volumes_register(self):
+        store = self.store_whose_volumes_register()
+
+        def read_is_refused_unless_volumes_are_late():
+            """If the volumes register too late, the master is right to assume a new store."""
             response, seconds = self.first_read_with_empty_index(store, volumes=[])
-            volumes_were_late = response.status == 404 and seconds > REGISTRATION_WAIT
-            if not volumes_were_late:
-                break
-            self.assertLess(time.monotonic(), deadline, "the volumes never register in time")
-            wait_for("the volumes have registered",
-                     lambda: len(store.admin("/admin/volumes")["volumes"]) == len(store.volumes))
-            store.catch_up()
-        self.expect(response, 503)
-        self.assert_reads_refused(store, "http://127.0.0.1:%d" % port)
+            if response.status == 404 and seconds > REGISTRATION_WAIT:
+                wait_for("the volumes have registered",
+                         lambda: len(volume_states(store)) == len(store.volumes))
+                store.catch_up()
+                return False
+            self.expect(response, 503)
+            return True
 
-        # The volumes are on the command line.
+        wait_for("the volumes register in time", read_is_refused_unless_volumes_are_late)
+        self.assert_reads_refused(store)
+
+    @no_stalls
+    def test_an_empty_index_refuses_even_its_first_read_if_the_volumes_are_on_the_command_line(self):
+        store = self.store_whose_volumes_register()
+
         response, _ = self.first_read_with_empty_index(store, volumes=store.names())
-        self.expect(response, 503)
-        self.assert_reads_refused(store, "http://127.0.0.1:%d" % port)
 
-    def test_empty_index_with_a_blank_volume(self):
-        port = free_port()
-        store = self.new_cluster(volumes=1, replicas=1, master_options=["--s3", str(port)])
+        self.expect(response, 503)
+        self.assert_reads_refused(store)
+
+    def test_an_empty_index_is_not_trusted_because_of_a_blank_volume(self):
+        store = self.new_cluster(volumes=1, replicas=1, master_options=["--s3", str(free_port())])
         self.expect(store.put("/b/k", "x"), 201)
         self.lose_index(store)
-        used, blank = store.volumes[0], store.new_volume()
+        used = store.volumes[0]
+        blank = store.new_volume()
         store.master = store.new_master(volumes=[used.address, blank.address])
         store.start_master(ready=False)
-
-        def states():
-            return sorted(volume["state"] for volume in store.admin("/admin/volumes")["volumes"])
-
-        wait_for("the blank volume is claimed", lambda: states() == ["foreign", "up"])
+        wait_for("the blank volume is claimed",
+                 lambda: volume_states(store) == {used.address: "foreign", blank.address: "up"})
 
         # Owning the blank volume does not make the master trust its empty index.
-        self.assert_reads_refused(store, "http://127.0.0.1:%d" % port)
+        self.assert_reads_refused(store)
         self.expect(fetch("PUT", store.url + "/b/new", b"x"), 503)
         self.assertRegex(fetch("GET", store.url + "/b/k").body, b"is --db right.*remove-volume --lost")
 
@@ -119,9 +124,12 @@ class WrongIndexTest(BackupTest):
 
     def test_a_volume_stays_foreign_when_its_master_stops(self):
         """The other master then tries to claim it, which succeeds only if it is empty."""
-        owner, other = (self.new_cluster(volumes=1, replicas=1) for _ in range(2))
+        owner = self.new_cluster(volumes=1, replicas=1)
+        other = self.new_cluster(volumes=1, replicas=1)
         self.expect(owner.put("/k", "x"), 201)
         used = owner.volumes[0].address
+
+        # The other master starts with an empty index on the owner's volume.
         self.lose_index(other)
         other.master = other.new_master(volumes=[used])
         other.start_master(ready=False)
@@ -175,9 +183,13 @@ class WrongIndexTest(BackupTest):
         store.start_master(ready=False)
         wait_for("the master waits for the others",
                  lambda: "only 1 of 3" in json.dumps(store.admin("/admin/volumes")))
-        requests = [("GET", "/after", None), ("PUT", "/new", b"x"), ("DELETE", "/before", None)]
-        for method, key, body in requests:
-            refusal = self.expect(fetch(method, store.url + key, body), 503)
+        refusals = [
+            fetch("GET", store.url + "/after"),
+            fetch("PUT", store.url + "/new", b"x"),
+            fetch("DELETE", store.url + "/before"),
+        ]
+        for refusal in refusals:
+            self.expect(refusal, 503)
             self.assertRegex(refusal.body,
                              b"fewer than half of the volumes.*Start the other.*remove-volume --lost")
 
@@ -200,7 +212,7 @@ class WrongIndexTest(BackupTest):
 
 
 class LeftoverShardTest(ShardsTest):
-    def test_after_a_rebuild_of_the_whole_store(self):
+    def test_a_shard_from_before_a_rebuild_of_the_whole_store_serves_nothing(self):
         store = self.new_store(Shards, shards=2, volumes=1, subvolumes=1)
         leftover = store.shards[1]
         key = store.key_of(leftover)
@@ -209,8 +221,8 @@ class LeftoverShardTest(ShardsTest):
         # The whole store is rebuilt into the first shard's index, and the key is then deleted.
         for server in store.shards:
             server.stop()
-        # The short options name the volume, one replica and one subvolume.
-        store.run_larder("rebuild", "--db", store.path("index"), "-v", store.names()[0], "-r1", "-s1")
+        store.run_larder("rebuild", "--db", store.path("index"), "--volumes", store.volumes[0].address,
+                         "--replicas", "1", "--subvolumes", "1")
         drop_connections(store)
         store.start_master()
         self.expect(store.delete(key), 204)
@@ -218,51 +230,58 @@ class LeftoverShardTest(ShardsTest):
         # The leftover shard does not serve its outdated records.
         with racing():  # It must refuse requests from the first moment on.
             leftover.start()
-        for method, path in ("GET", key), ("GET", "/?list&own"), ("DELETE", key):
-            self.expect(fetch(method, leftover.url + path), 503)
+        self.expect(fetch("GET", leftover.url + key), 503)
+        self.expect(fetch("GET", leftover.url + "/?list&own"), 503)  # This lists only the shard's own keys.
+        self.expect(fetch("DELETE", leftover.url + key), 503)
 
 
 class RestoredIndexTest(BackupTest):
+    KEYS_IN_BACKUP = [f"/k{number:02}" for number in range(20)]  # Each object's content is its key.
+
     def grown_store(self):
-        """Returns a store that got a volume after its backup and then lost its index."""
+        """Returns a store and its backup. After the backup, the store got a second volume and the key /new,
+        and then lost its index."""
         store = self.new_cluster(volumes=1, replicas=1)
-        self.keys = ["/k%02d" % number for number in range(20)]
-        for key in self.keys:
+        for key in self.KEYS_IN_BACKUP:
             self.expect(store.put(key, key), 201)
-        self.backup(store)
+        backup, _ = self.backup(store)
+
         store.run_larder("add-volume", store.new_volume().address)
         store.run_larder("rebalance")
         self.expect(store.put("/new", "x"), 201)
         store.wait_idle()
         self.lose_index(store)
-        return store
+        return store, backup
 
-    def test_a_volume_that_came_after_the_backup(self):
-        store = self.grown_store()
-        self.start_restored(store, store.path("backup"))
+    def test_a_repair_needs_a_volume_that_came_after_the_backup(self):
+        store, backup = self.grown_store()
+        added = store.volumes[1]
+        self.start_restored(store, backup)
 
         # The restored index does not claim that the newer key is absent.
         self.expect(store.get("/new"), 503)
-        self.assertIn("restored", store.run_larder("stat", "/new", exit_status=1).stderr)
+        refused_stat = store.run_larder("stat", "/new", exit_status=1)
+        self.assertIn("restored", refused_stat.stderr)
 
         # The repair fails while the new volume is offline, and names it.
-        store.volumes[1].stop()
-        self.assertIn(store.volumes[1].address, store.run_larder("verify", "--repair", exit_status=2).stderr)
-        store.volumes[1].start()
+        added.stop()
+        refused_repair = store.run_larder("verify", "--repair", exit_status=2)
+        self.assertIn(added.address, refused_repair.stderr)
+        added.start()
 
         # Once that volume is back, the repair finds every key.
         self.repair(store)
         wait_for("both volumes are up", lambda: list(volume_states(store).values()) == ["up", "up"])
-        for key in self.keys:
+        for key in self.KEYS_IN_BACKUP:
             self.assertEqual(self.expect(store.get(key), 200).body, key.encode())
         self.expect(store.get("/new"), 200)
         self.expect(store.get("/never"), 404)
 
-    def test_a_volume_that_left_after_the_backup(self):
+    def test_a_repair_does_not_need_a_volume_that_left_after_the_backup(self):
         store = self.new_cluster(volumes=2, replicas=1)
         stays, leaving = store.volumes
         self.expect(store.put("/k", "x"), 201)
-        path, _ = self.backup(store)
+        backup, _ = self.backup(store)
 
         store.run_larder("drain", "--wait", leaving.address)
         wait_for("it is removed",
@@ -276,33 +295,35 @@ class RestoredIndexTest(BackupTest):
 
         # The repair learns that the volume was removed, and keeps a volume that was added after the restore.
         self.lose_index(store)
-        self.start_restored(store, path)
+        self.start_restored(store, backup)
         leaving.stop()
         added = store.new_volume()
         store.run_larder("add-volume", added.address)
         log = store.run_larder("verify", "--repair").stderr
         self.assertIn("the volume %s was removed" % leaving.address, log)
-        self.assertEqual({volume["name"] for volume in store.admin("/admin/volumes")["volumes"]},
-                         {stays.address, added.address})
+        self.assertEqual(set(volume_states(store)), {stays.address, added.address})
         self.expect(store.get("/k"), 200)
         store.wait_idle()
         self.assertTrue(self.verify(store)["ok"])
 
     def test_a_rebuild_names_a_volume_that_was_left_out(self):
-        store = self.grown_store()
+        store, _ = self.grown_store()
         known, added = store.names()
         rebuild = ["rebuild", "--db", store.path("index"), "--volumes", known]
+
         # Each volume has a list of the store's volumes, from which the rebuild learns of the other one.
-        self.assertIn(added, store.run_larder(*rebuild, exit_status=2).stderr)
+        refused_rebuild = store.run_larder(*rebuild, exit_status=2)
+        self.assertIn(added, refused_rebuild.stderr)
+
         store.run_larder(*rebuild, "--without", added)
 
-    def test_the_same_bytes_with_other_metadata(self):
+    def test_a_repair_finds_newer_metadata_although_the_content_is_the_same(self):
         port = free_port()
         store = self.new_cluster(volumes=1, master_options=["--s3", str(port), "--grace", "0s"])
         url = "http://127.0.0.1:%d/bucket" % port
         self.expect(fetch("PUT", url), 200)
         self.expect(fetch("PUT", url + "/k", b"same", {"Content-Type": "a/old", "x-amz-meta-v": "1"}), 200)
-        path, _ = self.backup(store)
+        backup, _ = self.backup(store)
 
         # After the backup, the object is written again with the same content and other headers.
         self.expect(fetch("DELETE", url + "/k"), 204)
@@ -311,10 +332,11 @@ class RestoredIndexTest(BackupTest):
 
         # The repair keeps the newer headers.
         self.lose_index(store)
-        self.start_restored(store, path)
+        self.start_restored(store, backup)
         self.repair(store)
-        answer = self.expect(fetch("HEAD", url + "/k"), 200)
-        self.assertEqual((answer.headers["content-type"], answer.headers["x-amz-meta-v"]), ("a/new", "2"))
+        response = self.expect(fetch("HEAD", url + "/k"), 200)
+        self.assertEqual(response.headers["content-type"], "a/new")
+        self.assertEqual(response.headers["x-amz-meta-v"], "2")
 
 
 if __name__ == "__main__":

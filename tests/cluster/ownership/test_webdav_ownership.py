@@ -18,6 +18,7 @@ from waiting import wait_for, wait_for_log
 
 # With these options, the master may remove unreferenced and replaced files almost at once.
 QUICK_CLEANUP = ("--orphan-after", "1ms", "--grace", "100ms")
+JANITOR_DELAY = 10  # The seconds after a claim in which the master's background jobs remove no file.
 
 
 def owner_file(volume):
@@ -67,8 +68,9 @@ class PlainOwnersTest(ClusterTest):
         cluster.client.close()  # Its connections were to the previous master.
         cluster.start_master()
 
-    def fill(self, cluster, name, count=10):
-        values = {"/%s/%d" % (name, number): os.urandom(100) for number in range(count)}
+    def put_objects(self, cluster, folder, count=10):
+        """Stores random objects as /FOLDER/0, /FOLDER/1 and so on, and returns their contents by key."""
+        values = {f"/{folder}/{number}": os.urandom(100) for number in range(count)}
         for key, value in values.items():
             self.expect(cluster.put(key, value), 201)
         return values
@@ -82,48 +84,63 @@ class PlainOwnersTest(ClusterTest):
         """A second master claims nothing, whether or not the first is running, and names the volumes'
         store."""
         cluster = self.nginx_cluster()
-        values = self.fill(cluster, "v")
-        store = owner(cluster.volumes[0])["store"]
+        values = self.put_objects(cluster, folder="v")
+        store_id = owner(cluster.volumes[0])["store"]
 
         # The second master says whether the first is running, and refuses writes in both cases.
         second = self.start_second_master(cluster, cluster.path("other"))
-        self.wait_until_foreign(second, "belongs to store %s (master 127.0.0.1:%d)" % (store, cluster.port))
+        self.wait_until_foreign(second, f"belongs to store {store_id} (master {cluster.master.address})")
         self.expect(fetch("PUT", second.url + "/x/y", b"mine"), 503)
+
         cluster.master.stop()
-        self.wait_until_foreign(second, "belongs to store %s (master stopped)" % store,
+        self.wait_until_foreign(second, f"belongs to store {store_id} (master stopped)",
                                 "remove .larder/owner there")
         self.expect(fetch("PUT", second.url + "/x/y", b"mine"), 503)
 
         # The volumes still belong to the first store.
         second.stop()
-        self.assertEqual(owner(cluster.volumes[0])["store"], store)
+        self.assertEqual(owner(cluster.volumes[0])["store"], store_id)
         self.start_master_again(cluster)
         self.assert_intact(cluster, values)
 
+    def assert_index_is_refused_as_older(self, cluster, index):
+        """Runs a master on a fresh copy of this index, which must report its age, and refuse a delete."""
+        shutil.rmtree(cluster.path("old"), ignore_errors=True)
+        shutil.copytree(index, cluster.path("old"))
+        old_master = self.start_second_master(cluster, cluster.path("old"))
+
+        def reports_older_index():
+            return all("this index is older than" in volume["why"] for volume in self.volumes(old_master))
+
+        wait_for("the copy reports that it is older", reports_older_index)
+        self.expect(fetch("DELETE", old_master.url + "/before/1"), 503)
+        old_master.stop()
+
     def test_older_copy(self):
-        """An older copy of the index starts while the newer one is running, stopped or killed."""
+        """An older copy of the index changes nothing, whatever state the newer one's master is in."""
         cluster = self.nginx_cluster()
-        values = self.fill(cluster, "before")
+        values = self.put_objects(cluster, folder="before")
         cluster.catch_up()
         cluster.master.stop()
-        shutil.copytree(cluster.path("index"), cluster.path("copy"))
+        older_index = shutil.copytree(cluster.path("index"), cluster.path("copy"))
         self.start_master_again(cluster)
-        values.update(self.fill(cluster, "after"))
+        values.update(self.put_objects(cluster, folder="after"))
 
-        # In each case, the older copy reports that it is outdated and refuses a delete.
-        for end in (lambda: None, cluster.master.stop, cluster.master.kill):
-            end()
-            shutil.rmtree(cluster.path("old"), ignore_errors=True)
-            shutil.copytree(cluster.path("copy"), cluster.path("old"))
-            old = self.start_second_master(cluster, cluster.path("old"))
-            wait_for("the copy reports that it is older",
-                     lambda old=old: all("this index is older than" in volume["why"]
-                                         for volume in self.volumes(old)))
-            self.expect(fetch("DELETE", old.url + "/before/1"), 503)
-            old.stop()
-            if not cluster.master.running():
-                self.start_master_again(cluster)
-            self.assert_intact(cluster, values)
+        # The master of the newer index is running.
+        self.assert_index_is_refused_as_older(cluster, older_index)
+        self.assert_intact(cluster, values)
+
+        # It has stopped cleanly.
+        cluster.master.stop()
+        self.assert_index_is_refused_as_older(cluster, older_index)
+        self.start_master_again(cluster)
+        self.assert_intact(cluster, values)
+
+        # It has crashed.
+        cluster.master.kill()
+        self.assert_index_is_refused_as_older(cluster, older_index)
+        self.start_master_again(cluster)
+        self.assert_intact(cluster, values)
 
     def test_two_at_once(self):
         """If two masters find a volume free at the same time, only one of them gets it."""
@@ -142,30 +159,35 @@ class PlainOwnersTest(ClusterTest):
                  lambda: any(fetch("GET", master.url + "/admin/ready").status == 200 for master in masters))
         wait_for("the other master counts it as foreign", lambda: states() == ["foreign", "up"])
 
-    def test_a_restarted_master_reclaims_its_volumes(self):
-        """The master reclaims its volumes at once after a stop, and after a period of inactivity after a
-        kill."""
+    def test_a_restarted_master_reclaims_its_volumes_with_a_new_epoch(self):
         cluster = self.nginx_cluster()
-        values = self.fill(cluster, "v")
-        epochs = {owner(cluster.volumes[0])["epoch"]}
+        volume = cluster.volumes[0]
+        values = self.put_objects(cluster, folder="v")
+        first_epoch = owner(volume)["epoch"]
 
-        for end in (cluster.master.stop, cluster.master.kill):
-            end()
-            is_released = owner(cluster.volumes[0])["master"] == "-"
-            self.assertEqual(is_released, end == cluster.master.stop)
-            with racing():  # It must serve as soon as it reports that it is ready.
-                self.start_master_again(cluster)
-            values.update(self.fill(cluster, str(len(epochs))))
-            epochs.add(owner(cluster.volumes[0])["epoch"])
+        # A clean stop releases the claim, which leaves "-" in place of the master's address.
+        cluster.master.stop()
+        self.assertEqual(owner(volume)["master"], "-")
+        with racing():  # It must serve as soon as it reports that it is ready.
+            self.start_master_again(cluster)
+        values.update(self.put_objects(cluster, folder="after-the-stop"))
+        second_epoch = owner(volume)["epoch"]
 
-        # Each start has begun a new epoch.
-        self.assertEqual(len(epochs), 3)
+        # A crash leaves the claim, so the master must first see that nobody renews it.
+        cluster.master.kill()
+        self.assertNotEqual(owner(volume)["master"], "-")
+        with racing():
+            self.start_master_again(cluster)
+        values.update(self.put_objects(cluster, folder="after-the-crash"))
+        third_epoch = owner(volume)["epoch"]
+
+        self.assertEqual(len({first_epoch, second_epoch, third_epoch}), 3)
         self.assert_intact(cluster, values)
 
     def test_who_stood_still(self):
         """A master that was paused finds that another master has claimed the volume, and leaves it alone."""
         cluster = self.nginx_cluster(volumes=1)
-        self.fill(cluster, "v")
+        self.put_objects(cluster, folder="v")
 
         def is_just_renewed():
             return time.time() - os.path.getmtime(owner_file(cluster.volumes[0])) < 0.5
@@ -179,6 +201,7 @@ class PlainOwnersTest(ClusterTest):
 
         try:
             wait_for("the master pauses between two renewals", pause_between_renewals)
+            # Without the owner file, another store can claim the volume.
             os.remove(owner_file(cluster.volumes[0]))
             second = self.start_second_master(cluster, cluster.path("other"))
             wait_for("the other has it", lambda: fetch("GET", second.url + "/admin/ready").status == 200)
@@ -188,59 +211,71 @@ class PlainOwnersTest(ClusterTest):
         self.wait_until_foreign(cluster.master, "belongs to store " + owner(cluster.volumes[0])["store"])
         self.expect(fetch("PUT", second.url + "/x/y", b"mine"), 201)
 
-    def test_the_server_refuses_the_owner_file(self):
-        """nginx denies access to dot files. The master still uses the volume, and logs the problem once."""
+    def test_a_server_that_denies_dot_files_is_used_without_an_owner_file(self):
         cluster = self.nginx_cluster(volumes=1, start=False)
         edit_nginx_conf(cluster, "location / {", "location ~ /\\. { deny all; }\n    location / {")
 
         cluster.volumes[0].start()
         cluster.start_master()
-        self.assert_intact(cluster, self.fill(cluster, "v"))
+        values = self.put_objects(cluster, folder="v")
+        self.assert_intact(cluster, values)
 
+        # The master logs the problem only once.
         wait_for_log(cluster.master, "event=no-owner")
         time.sleep(1)  # The master gets time to repeat the message.
         self.assertEqual(cluster.master.log_text().count("event=no-owner"), 1)
         self.assertEqual(self.volumes(cluster.master)[0]["state"], "up")
         self.assertEqual(owner(cluster.volumes[0]), {})
 
-    def test_server_is_replaced(self):
-        """A larder-volume replaces nginx on the same directory and port, and then nginx replaces it again."""
+    def test_nginx_and_a_larder_volume_can_replace_each_other(self):
+        """Both servers use the same directory and port."""
         cluster = self.nginx_cluster(volumes=1)
-        values = self.fill(cluster, "nginx")
+        values = self.put_objects(cluster, folder="nginx")
         nginx = cluster.volumes[0]
         argv = server_command("larder-volume", "--port", str(nginx.port), "--dir", nginx.dir)
         larder = Server("larder", argv, nginx.port, "/admin/health", cluster.path("larder.log"))
         self.addCleanup(larder.kill)
 
-        def reported():
-            return [(volume["state"], volume["kind"], volume["why"])
-                    for volume in self.volumes(cluster.master)]
+        def assert_works_as(kind):
+            """The master must recognize the kind of server, keep its objects, and store new ones."""
+            def is_up_without_complaint():
+                (volume,) = self.volumes(cluster.master)
+                return volume["state"] == "up" and volume["kind"] == kind and volume["why"] == ""
 
-        # The master recognizes each kind of server, and keeps its objects.
-        for old, new, kind in ((nginx, larder, "larder"), (larder, nginx, "plain")):
-            old.stop()
-            new.start()
-            wait_for("the new server is used", lambda kind=kind: reported() == [("up", kind, "")])
+            wait_for("the new server is used", is_up_without_complaint)
             cluster.wait_master_ready()
-            values.update(self.fill(cluster, kind))
+            values.update(self.put_objects(cluster, folder=kind))
             self.assert_intact(cluster, values)
+
+        nginx.stop()
+        larder.start()
+        assert_works_as("larder")
+
+        larder.stop()
+        nginx.start()
+        assert_works_as("plain")
 
         # The volume never counted as foreign.
         self.assertNotIn("foreign", cluster.master.log_text())
         self.assertNotIn("ERROR", larder.log_text())
 
-    def test_removed_volume_is_free(self):
+    def test_a_removed_volume_loses_its_owner(self):
         cluster = self.nginx_cluster(volumes=2, replicas=1)
         leaving = cluster.volumes[0]
+        self.assertTrue(owner(leaving))
+
+        def try_to_remove():
+            return cluster.run_larder("remove-volume", leaving.address, exit_status=ANY).exit_status == 0
+
         cluster.run_larder("drain", "--wait", leaving.address)
-        wait_for("it can be removed", lambda: cluster.run_larder("remove-volume", leaving.address,
-                                                                 exit_status=ANY).exit_status == 0)
+        wait_for("the volume can be removed", try_to_remove)
+
         wait_for("it has no owner", lambda: not owner(leaving))
 
     def test_garbage_stays_for_a_while(self):
         """The janitor waits for ten seconds after a claim, but a client's DELETE removes files at once."""
         cluster = self.nginx_cluster(volumes=2)
-        self.fill(cluster, "v", 2)
+        self.put_objects(cluster, folder="v", count=2)
 
         # A delete while one volume is down leaves garbage on it: a file that the janitor, the master's
         # background job, must remove later.
@@ -249,6 +284,7 @@ class PlainOwnersTest(ClusterTest):
         with racing():  # The janitor must not get to the garbage before the stop.
             cluster.volumes[0].start()
         cluster.master.stop()
+        self.assertEqual(len(cluster.places_with("/v/0")), 1)
 
         # After the restart, a new delete takes effect at once, but the garbage stays for ten seconds.
         began = time.monotonic()
@@ -256,8 +292,10 @@ class PlainOwnersTest(ClusterTest):
             self.start_master_again(cluster)
         self.expect(cluster.delete("/v/1"), 204)
         self.assertEqual(cluster.places_with("/v/1"), [])
-        wait_for("the janitor has removed it", lambda: not cluster.places_with("/v/0"))
-        self.assertGreater(time.monotonic() - began, 10)
+        self.assertEqual(len(cluster.places_with("/v/0")), 1)
+
+        wait_for("the janitor has removed the garbage", lambda: not cluster.places_with("/v/0"))
+        self.assertGreater(time.monotonic() - began, JANITOR_DELAY)
 
     def test_an_idle_master_sends_few_requests(self):
         """An idle master sends two requests per second, including health checks."""
@@ -271,10 +309,14 @@ class PlainOwnersTest(ClusterTest):
             with open(log) as file:
                 return sum(1 for _ in file)
 
-        before, began = requests_so_far(), time.monotonic()
+        requests_before = requests_so_far()
+        began = time.monotonic()
         time.sleep(4)
-        self.assertLessEqual(requests_so_far() - before, 2 * (time.monotonic() - began) + 1)
-        self.assertGreater(requests_so_far() - before, 0)
+        requests = requests_so_far() - requests_before
+        seconds = time.monotonic() - began
+
+        self.assertGreater(requests, 0)
+        self.assertLessEqual(requests, 2 * seconds + 1)  # One more may fall on the interval's edge.
 
 
 if __name__ == "__main__":

@@ -20,7 +20,7 @@ class WrongIndexTest(ClusterTest):
         """Returns the line of `larder status` that says what to do."""
         return store.run_larder("status", exit_status=1).stdout.splitlines()[1]
 
-    def with_older_copy(self):
+    def store_with_outdated_index(self):
         """Returns a store with an outdated index, which has the deleted key /before, and lacks /after."""
         store = self.new_cluster(volumes=2, replicas=1)
         self.expect(store.put("/before", "x"), 201)
@@ -42,35 +42,45 @@ class WrongIndexTest(ClusterTest):
         return store
 
     def test_commands_do_not_wait_for_a_master_with_an_outdated_index(self):
-        store = self.with_older_copy()
+        store = self.store_with_outdated_index()
         for command in ["repair"], ["scrub", "--master-only"]:
-            self.assertIn("index is restored or outdated",
-                          store.run_larder(*command, "--wait", exit_status=1).stderr)
+            finished = store.run_larder(*command, "--wait", exit_status=1)
+            self.assertIn("index is restored or outdated", finished.stderr)
 
-    def test_older_copy(self):
-        store = self.with_older_copy()
+    def test_the_status_and_a_read_blame_an_outdated_index(self):
+        store = self.store_with_outdated_index()
         self.assertIn("newer index", self.advice(store))
         wait_for("a read blames the index", lambda: b"outdated copy" in store.get("/before").body)
 
     def test_writes_are_accepted_as_soon_as_the_repair_says_so(self):
-        store = self.with_older_copy()
-        with racing():  # The command itself must wait.
-            self.assertIn("writes are accepted", store.run_larder("verify", "--repair").stdout)
+        store = self.store_with_outdated_index()
+
+        with racing():  # The harness must not wait for the master, because the command itself must.
+            finished = store.run_larder("verify", "--repair")
+
+        self.assertIn("writes are accepted", finished.stdout)
         self.expect(fetch("GET", store.url + "/admin/ready"), 200)
 
-    def test_the_status_questions_an_empty_index(self):
-        """The volumes may be on the master's command line or not."""
-        store = self.new_cluster(volumes=1)
+    def assert_empty_index_is_questioned(self, store, volumes_on_command_line):
         self.expect(store.put("/k", "x"), 201)
-        for volumes in [], store.names():
-            store.master.stop()
-            shutil.rmtree(store.path("index"))
-            store.master = store.new_master(volumes=volumes)
-            store.start_master(ready=False)
-            wait_for("it asks for the right index", lambda: "is --db right?" in self.advice(store))
-        self.assertEqual(len(store.places_with("/k")), 1)
+        store.master.stop()
+        shutil.rmtree(store.path("index"))
 
-    def test_rebuild_with_many_tombstones(self):
+        store.master = store.new_master(volumes=volumes_on_command_line)
+        store.start_master(ready=False)
+
+        wait_for("the status asks for the right index", lambda: "is --db right?" in self.advice(store))
+        self.assertEqual(len(store.places_with("/k")), 1)  # The object's file is still there.
+
+    def test_the_status_questions_an_empty_index_without_volumes(self):
+        store = self.new_cluster(volumes=1)
+        self.assert_empty_index_is_questioned(store, volumes_on_command_line=[])
+
+    def test_the_status_questions_an_empty_index_on_used_volumes(self):
+        store = self.new_cluster(volumes=1)
+        self.assert_empty_index_is_questioned(store, volumes_on_command_line=store.names())
+
+    def test_a_rebuild_obeys_every_tombstone_of_a_long_list(self):
         """The list of tombstones takes many reads, and no tombstone may be lost between two reads."""
         store = self.new_cluster(volumes=2, replicas=1, subvolumes=1, volume_options=["--sync", "none"])
         self.expect(store.put("/kept", "x"), 201)
@@ -80,9 +90,9 @@ class WrongIndexTest(ClusterTest):
         with_files, with_tombstones = store.volumes
         tombstone = {"Larder-Tombstone": "1"}  # A DELETE with this header leaves a tombstone.
         for number in range(400):
-            path = file_path("/%s/%d" % ("k" * 150, number))
+            path = file_path("/%s/%d" % ("k" * 150, number))  # Long keys make the list long.
             self.expect(store.client.request("PUT", with_files.url + path, b"x"), 201)
-            self.expect(store.client.request("DELETE", with_tombstones.url + path, None, tombstone), 204)
+            self.expect(store.client.request("DELETE", with_tombstones.url + path, headers=tombstone), 204)
 
         # The rebuild brings none of them back.
         shutil.rmtree(store.path("index"))
