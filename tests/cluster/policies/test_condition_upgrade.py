@@ -1,7 +1,7 @@
 """A policy with a newer condition key is refused until every master can read that condition key.
 
-One master of a cluster, or one shard, runs an earlier release at first, and is then upgraded. self.use_new_bucket()
-makes `self.s3` a client of a master, and creates the bucket `self.bucket`.
+One master of a cluster, or one shard, runs an earlier release at first, and is then upgraded. The rule
+applies both to bucket policies and to the policies of access keys.
 """
 import collections
 import itertools
@@ -18,8 +18,10 @@ from timing import racing
 from waiting import wait_for, wait_for_log
 
 Release = collections.namedtuple("Release", "version commit unknown_condition")
-RELEASE_1_3 = Release("1.3.0", "bcd1197c", {"StringEquals": {"aws:PrincipalType": "Anonymous"}})
-RELEASE_1_4 = Release("1.4.0", "7081097b", {"Null": {"s3:if-match": "false"}})
+RELEASE_1_3 = Release(version="1.3.0", commit="bcd1197c",
+                      unknown_condition={"StringEquals": {"aws:PrincipalType": "Anonymous"}})
+RELEASE_1_4 = Release(version="1.4.0", commit="7081097b",
+                      unknown_condition={"Null": {"s3:if-match": "false"}})
 
 
 def access_options():
@@ -44,13 +46,15 @@ def add_user_policy(master, name, condition):
 
 class ConditionTest(S3Test):
     def put_bucket_policy(self, condition):
-        deny = statement("Deny", "*", self.bucket[1:] + "/*", Principal={"AWS": ["*"]}, Condition=condition)
+        objects = self.bucket.removeprefix("/") + "/*"
+        deny = statement("Deny", "*", objects, Principal={"AWS": ["*"]}, Condition=condition)
         return self.s3.put(self.bucket, json.dumps(policy(deny)).encode(), policy="")
 
     def check_refused_until_upgrade(self, release, *, master, other, key, before_attempt=lambda: None):
         """Sends the policies to `master`, while `other` runs the earlier release, and again after its
         upgrade. `other` must serve `key` in both phases."""
-        condition, advice = release.unknown_condition, b"after " + release.version.encode()
+        condition = release.unknown_condition
+        advice = b"after " + release.version.encode()  # The refusal says which releases are needed.
         current_argv = other.argv
         restart(other, from_release(build_release(release.commit), current_argv))
         other_s3 = endpoint_of(other, account=ROOT)
@@ -62,10 +66,12 @@ class ConditionTest(S3Test):
 
         def is_refused():
             before_attempt()
-            return advice in add_user_policy(master, f"unused{next(numbers)}", condition).body
+            response = add_user_policy(master, f"unused{next(numbers)}", condition)
+            return advice in response.body
 
         wait_for("the earlier release is noticed", is_refused, every=0.2)
-        self.assertIn(advice, self.expect(self.put_bucket_policy(condition), 501).body)
+        refusal = self.expect(self.put_bucket_policy(condition), 501)
+        self.assertIn(advice, refusal.body)
         self.ok(other_s3.get(key))
 
         # After the upgrade, both kinds of policies may have the condition.
@@ -80,17 +86,21 @@ class Followers(ConditionTest, MastersTest):
 
     def check_with_follower_of(self, release):
         master_options, volume_options = access_options()
-        cluster = self.cluster = self.new_masters(masters=2, volumes=1, master_options=master_options,
-                                                  volume_options=volume_options)
+        cluster = self.new_masters(masters=2, volumes=1, master_options=master_options,
+                                   volume_options=volume_options)
         leader, follower = cluster.leader_and_follower(ROOT)
         self.use_new_bucket(leader, account=ROOT)
 
+        def current_release_leads():
+            # Only a leader reports that the key is missing. A follower would redirect the request.
+            return fetch("DELETE", leader.url + "/k", headers=basic(ROOT), follow=False).status == 404
+
         def keep_follower_from_leading():
             """A leader of the earlier release would refuse the policy itself, without the advice."""
-            if cluster.leader_and_follower(ROOT)[0] is follower:
+            actual_leader, _ = cluster.leader_and_follower(ROOT)
+            if actual_leader is follower:
                 follower.stop()
-                wait_for("the current release leads", lambda: fetch(
-                    "DELETE", leader.url + "/k", None, basic(ROOT), follow=False).status == 404)
+                wait_for("the current release leads", current_release_leads)
                 follower.start()
                 cluster.wait_master_ready()
 
@@ -117,7 +127,7 @@ class Shards(ConditionTest, ShardsTest):
         # Once such a policy exists, a shard of the earlier release cannot join.
         late = store.new_shard(master_options)
         late.argv = from_release(build_release(release.commit), late.argv)
-        with racing():
+        with racing():  # The harness must not wait for a shard that will never join.
             late.start(wait=False)
         wait_for_log(late, release.version + " cannot read")
 

@@ -6,51 +6,72 @@ in `larder-ticket=for.NAME`. A PUT with `?from=KEY` is a copy.
 """
 import json
 
-from access import Secret, basic
+from access import Secret, basic, file_with
 from harness import fetch, free_port
 from s3 import S3Test, texts, with_endpoint
-from s3_stores import ROOT, Guarded, credentials
+from s3_stores import ROOT, Guarded
 from shards import ShardsTest
 
 TAGGED = {"x-amz-tagging": "public=yes"}
 
 
 class RedirectedCopies(S3Test, ShardsTest):
-    def test_the_source_is_tagged_after_the_redirect(self):
+    """ann and bob may write, but only bob may set tags. `self.source` has no tags at first, and the key
+    `self.copy` belongs to the second shard."""
+
+    def setUp(self):
+        accounts = file_with("%s %s admin\nann ann-secret read,write\nbob bob-secret read,write\n" % ROOT)
         secret = Secret().options
-        options = credentials(self) + secret
-        with open(options[1], "w") as file:
-            file.write("%s %s admin\nann ann-secret read,write\nbob bob-secret read,write\n" % ROOT)
-        store = self.new_store(Guarded, **with_endpoint(*options, volumes=1, volume_options=secret))
-        self.use_new_bucket(store.master, account=ROOT)
-        second = store.join([*options, "--s3", str(free_port())])
+        options = ["--credentials", accounts, *secret]
+        self.store = self.new_store(Guarded, **with_endpoint(*options, volumes=1, volume_options=secret))
+        self.use_new_bucket(self.store.master, account=ROOT)
+        second_shard = self.store.join([*options, "--s3", str(free_port())])
 
-        source, copy = self.bucket + "/source", store.key_of(second, self.bucket + "/copy")
         deny = {"Effect": "Deny", "Principal": {"AWS": "ann"}, "Action": "s3:PutObjectTagging",
-                "Resource": "arn:aws:s3:::%s/*" % self.bucket[1:]}
+                "Resource": "arn:aws:s3:::%s/*" % self.bucket.removeprefix("/")}
         self.expect(self.s3.put(self.bucket, json.dumps({"Statement": deny}).encode(), policy=""), 204)
-        self.ok(self.s3.put(source, b"v"))
 
-        def redirect(name, query=""):
-            """Returns the URL, with its ticket, to which the user's copy is redirected."""
-            url = "%s%s?%sfrom=%s" % (store.master.url, copy, query, source)
-            response = fetch("PUT", url, b"", basic("%s:%s-secret" % (name, name)), follow=False)
-            return self.expect(response, 307).headers["location"]
+        self.source = self.bucket + "/source"
+        self.copy = self.store.key_of(second_shard, self.bucket + "/copy")
+        self.ok(self.s3.put(self.source, b"v"))
 
-        # Ann's ticket works while the source has no tags.
-        anns_url, bobs_url = redirect("ann"), redirect("bob")
-        # This request already has Bob's name in its query when the master signs it.
-        claiming_bob = redirect("ann", "larder-ticket=for.bob&")
-        self.expect(fetch("PUT", anns_url, b""), 201)
-        self.expect(self.s3.delete(copy), 204)
+    def redirect_for(self, user, query_prefix=""):
+        """Returns the URL, with its ticket, to which the first shard redirects the user's copy."""
+        url = f"{self.store.master.url}{self.copy}?{query_prefix}from={self.source}"
+        response = fetch("PUT", url, b"", basic(f"{user}:{user}-secret"), follow=False)
+        return self.expect(response, 307).headers["location"]
 
-        # Once the source is tagged, she is refused, even if she changes or removes the ticket's name.
-        self.ok(self.s3.put(source, b"v", TAGGED))
-        edited = [anns_url.replace("for.ann", "for.bob"), anns_url.replace("larder-ticket=for.ann&", "")]
-        for url in (anns_url, claiming_bob, *edited):
-            self.expect(fetch("PUT", url, b""), 403)
-        self.expect(self.s3.head(copy), 404)
+    def test_anns_ticket_works_only_until_the_source_is_tagged(self):
+        url = self.redirect_for("ann")
+        self.expect(fetch("PUT", url, b""), 201)
+        self.expect(self.s3.delete(self.copy), 204)
 
-        # Bob's copy inherits the tags.
-        self.expect(fetch("PUT", bobs_url, b""), 201)
-        self.assertEqual(texts(self.ok(self.s3.get(copy, tagging="")), "TagSet/Tag/Value"), ["yes"])
+        self.ok(self.s3.put(self.source, b"v", TAGGED))
+
+        self.expect(fetch("PUT", url, b""), 403)
+        self.expect(self.s3.head(self.copy), 404)
+
+    def test_ann_cannot_get_around_the_name_in_her_ticket(self):
+        url = self.redirect_for("ann")
+        forgeries = {
+            "bob's name instead of hers": url.replace("for.ann", "for.bob"),
+            "no name": url.replace("larder-ticket=for.ann&", ""),
+            "bob's name in the query that the master signs":
+                self.redirect_for("ann", query_prefix="larder-ticket=for.bob&"),
+        }
+        self.ok(self.s3.put(self.source, b"v", TAGGED))
+
+        for name, forged_url in forgeries.items():
+            with self.subTest(name):
+                self.assertNotEqual(forged_url, url)
+                self.expect(fetch("PUT", forged_url, b""), 403)
+                self.expect(self.s3.head(self.copy), 404)
+
+    def test_bobs_copy_inherits_tags_that_were_set_after_the_redirect(self):
+        url = self.redirect_for("bob")
+        self.ok(self.s3.put(self.source, b"v", TAGGED))
+
+        self.expect(fetch("PUT", url, b""), 201)
+
+        tags = self.ok(self.s3.get(self.copy, tagging=""))
+        self.assertEqual(texts(tags, "TagSet/Tag/Value"), ["yes"])

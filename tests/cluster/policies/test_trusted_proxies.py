@@ -7,6 +7,7 @@ client is unknown, and a Deny applies. The bucket's policy lets everyone upload,
 An anonymous request that is denied gets 403 from the S3 endpoint, and 401 from the native API.
 """
 import json
+from typing import NamedTuple
 
 from access import Secret
 from command_runner import run_command
@@ -17,50 +18,66 @@ from s3_stores import ROOT, Guarded, S3Masters, credentials
 from shards import ShardsTest
 from waiting import wait_for
 
-PROXY, STRANGER = "127.0.0.2", "127.0.0.3"
+PROXY = "127.0.0.2"
+STRANGER = "127.0.0.3"
 TRUST = ["--trusted-proxy", PROXY + ",10.0.0.0/8,fd00::/8,::ffff:172.16.0.0/108"]
-# Each case has the peer, the values of its X-Forwarded-For headers, and whether the upload is denied.
-BASIC_CASES = [
-    (PROXY, ["192.0.2.1"], True),
-    (PROXY, ["198.51.100.1"], False),
-    (PROXY, ["unknown"], True),
-    (STRANGER, ["192.0.2.1"], False),  # An untrusted peer's header is ignored.
-]
-CASES = BASIC_CASES + [
-    (PROXY, [], False),  # The proxy itself is the client.
-    (STRANGER, ["unknown"], False),
-    (PROXY, ["198.51.100.1, 192.0.2.1"], True),  # The rightmost address counts.
-    (PROXY, ["192.0.2.1, 198.51.100.1"], False),
-    (PROXY, ["nonsense, 198.51.100.1"], False),  # What precedes the client does not matter.
+
+
+class Case(NamedTuple):
+    forwarded_for: list  # Each item is the value of one X-Forwarded-For header.
+    is_denied: bool
+    peer: str = PROXY  # The connection comes from this address.
+
+
+BASIC_CASES = {
+    "a denied client": Case(["192.0.2.1"], is_denied=True),
+    "another client": Case(["198.51.100.1"], is_denied=False),
+    "a word instead of an address": Case(["unknown"], is_denied=True),
+    "a stranger's header is ignored": Case(["192.0.2.1"], peer=STRANGER, is_denied=False),
+}
+CASES = BASIC_CASES | {
+    "without a header, the proxy is the client": Case([], is_denied=False),
+    "a stranger's malformed header is ignored": Case(["unknown"], peer=STRANGER, is_denied=False),
+    "the rightmost address is denied": Case(["198.51.100.1, 192.0.2.1"], is_denied=True),
+    "only an earlier address is denied": Case(["192.0.2.1, 198.51.100.1"], is_denied=False),
+    "only an earlier entry is malformed": Case(["nonsense, 198.51.100.1"], is_denied=False),
     # Several headers form one list, in which ports and trusted proxies are skipped.
-    (PROXY, ["198.51.100.1", "192.0.2.1:4711 , 10.1.1.1", "[fd00::1]:80,172.16.0.9"], True),
-    (PROXY, ["192.0.2.1", "198.51.100.1:4711", "::ffff:10.1.1.1"], False),
-    (PROXY, ["::ffff:192.0.2.1"], True),  # This is an IPv4 address in IPv6 notation.
-    (PROXY, ["[2001:db8::1]:4711"], True),
-    (PROXY, ["2001:db9::1"], False),  # This is just outside the denied network.
-    (PROXY, ["10.1.1.1, 10.2.2.2"], False),  # All addresses are trusted proxies.
-    # The last entry is malformed: it is empty, is a network, or has a port that is not a number.
-    (PROXY, ["198.51.100.1,"], True),
-    (PROXY, ["198.51.100.0/24"], True),
-    (PROXY, ["198.51.100.1:http"], True),
-]
+    "a denied client behind several proxies":
+        Case(["198.51.100.1", "192.0.2.1:4711 , 10.1.1.1", "[fd00::1]:80,172.16.0.9"], is_denied=True),
+    "another client behind several proxies":
+        Case(["192.0.2.1", "198.51.100.1:4711", "::ffff:10.1.1.1"], is_denied=False),
+    "a denied IPv4 address in IPv6 notation": Case(["::ffff:192.0.2.1"], is_denied=True),
+    "a denied IPv6 address with a port": Case(["[2001:db8::1]:4711"], is_denied=True),
+    "just outside the denied IPv6 network": Case(["2001:db9::1"], is_denied=False),
+    "all addresses are trusted proxies": Case(["10.1.1.1, 10.2.2.2"], is_denied=False),
+    "the last entry is empty": Case(["198.51.100.1,"], is_denied=True),
+    "the last entry is a network": Case(["198.51.100.0/24"], is_denied=True),
+    "the last entry's port is not a number": Case(["198.51.100.1:http"], is_denied=True),
+}
 
 
 class ProxyTest(S3Test):
-    def check_cases(self, master, key, cases):
+    def deny_uploads_from_two_networks(self):
         everyone = {"Principal": "*", "Action": "s3:PutObject",
-                    "Resource": f"arn:aws:s3:::{self.bucket[1:]}/*"}
+                    "Resource": f"arn:aws:s3:::{self.bucket.removeprefix('/')}/*"}
         denied = {"IpAddress": {"aws:SourceIp": ["192.0.2.0/24", "2001:db8::/32"]}}
         policy = [{"Effect": "Allow", **everyone}, {"Effect": "Deny", "Condition": denied, **everyone}]
         self.expect(self.s3.put(self.bucket, json.dumps({"Statement": policy}).encode(), policy=""), 204)
 
+    def check_cases(self, master, key, cases):
+        """Sends each case to both APIs of the master, as an anonymous upload."""
         s3_url = "http://127.0.0.1:" + master.option("--s3")
-        for peer, values, is_denied in cases:
-            headers = [word for value in values for word in ("-H", "X-Forwarded-For: " + value)]
-            for url, success, refusal in ((s3_url, 200, 403), (master.url, 201, 401)):
-                with self.subTest(peer=peer, values=values, url=url):
-                    response = curl("-L", "--interface", peer, *headers, "-X", "PUT", "-d", "v", url + key)
-                    self.expect(response, refusal if is_denied else success)
+        for name, case in cases.items():
+            with self.subTest(name, key=key):
+                upload = ["-L", "--interface", case.peer, "-X", "PUT", "-d", "v"]
+                for value in case.forwarded_for:
+                    upload += ["-H", "X-Forwarded-For: " + value]
+
+                s3_response = curl(*upload, s3_url + key)
+                native_response = curl(*upload, master.url + key)
+
+                self.expect(s3_response, 403 if case.is_denied else 200)
+                self.expect(native_response, 401 if case.is_denied else 201)
 
     def wait_until_the_client_is_logged(self, masters):
         wait_for("the log names the client",
@@ -76,6 +93,8 @@ class Followers(ProxyTest, MastersTest):
                                    master_options=[*credentials(self), *secret, *TRUST, "--overwrite"])
         leader, follower = cluster.leader_and_follower(ROOT)
         self.use_new_bucket(leader, account=ROOT)
+        self.deny_uploads_from_two_networks()
+
         self.check_cases(follower, self.bucket + "/k", BASIC_CASES)
         self.wait_until_the_client_is_logged(cluster.masters)
 
@@ -87,12 +106,27 @@ class Shards(ProxyTest, ShardsTest):
         store = self.new_store(Guarded, **with_endpoint(*options, volumes=1, volume_options=secret))
         self.use_new_bucket(store.master, account=ROOT)
         second = store.join([*options, "--s3", str(free_port())])
-        self.check_cases(store.master, store.key_of(store.master, self.bucket + "/k"), CASES)
+        self.deny_uploads_from_two_networks()
+
+        # The first shard decides about its own key.
+        own_key = store.key_of(store.master, self.bucket + "/k")
+        self.check_cases(store.master, own_key, CASES)
         self.wait_until_the_client_is_logged([store.master])
-        self.check_cases(store.master, store.key_of(second, self.bucket + "/k"), BASIC_CASES)
+
+        # The result is the same if the upload goes on to the second shard.
+        remote_key = store.key_of(second, self.bucket + "/k")
+        self.check_cases(store.master, remote_key, BASIC_CASES)
 
     def test_an_invalid_proxy_is_refused(self):
-        for text in ("proxy.example", "10.0.0.0/33", "10.0.0.1:80", "::/129"):
-            refusal = run_command(BIN + "/larder-master", "--db", "/dev/null/index", "--trusted-proxy", text,
-                                  exit_status=2)
-            self.assertIn(f"--trusted-proxy: '{text}' is not a valid address", refusal.stderr)
+        cases = {
+            "a host name": "proxy.example",
+            "too long an IPv4 prefix": "10.0.0.0/33",
+            "a port": "10.0.0.1:80",
+            "too long an IPv6 prefix": "::/129",
+        }
+        for name, value in cases.items():
+            with self.subTest(name):
+                # This index cannot be created, so the master would also end if it accepted the value.
+                refusal = run_command(BIN + "/larder-master", "--db", "/dev/null/index",
+                                      "--trusted-proxy", value, exit_status=2)
+                self.assertIn(f"--trusted-proxy: '{value}' is not a valid address", refusal.stderr)
