@@ -82,6 +82,10 @@ class Definition(NamedTuple):
     file: str
     code: str
 
+
+# The texts in this table are the --help of `larder server`. Other commands only look up settings in it.
+SERVER_SETTINGS = Name("rows", private_to="tools/larder/server/settings/table.c")
+
 @functools.cache
 def helps():
     """Returns the help of each command and server, by name."""
@@ -180,6 +184,8 @@ def messages_of(command):
         if name not in reached:
             reached.add(name)
             to_visit.extend(names_used_by(name))
+    if command != "server":
+        reached.discard(SERVER_SETTINGS)
 
     found = []
     for name in reached:
