@@ -1,7 +1,8 @@
 """A store that has long been idle notices failures as quickly as a busy one.
 
 TEST_IDLE_SECONDS sets the length of the idle time. The test also runs with an earlier release in LARDER_BIN.
-The numbers in speed_limit() are seconds, and only `make bench` enforces them.
+Only `make bench` enforces the limits in speed_limit(). found_store() creates a store on a machine's disk "a",
+and on any further disk that it is given. start_cluster() starts three machines, and stores `self.stored`.
 """
 import json
 import os
@@ -26,21 +27,25 @@ def sees_failure(machine):
     """Returns whether the master has a volume or disk that is not up, without ending its idleness."""
     # A master does not count a request with Larder-Routine as work.
     headers = basic(":".join(machine.account())) | {"Larder-Routine": "1"}
-    volumes = json.loads(fetch("GET", machine.url + "/admin/volumes", None, headers).body)["volumes"]
-    return any(part["state"] != "up" for volume in volumes
-               for part in (volume, *volume["subvolumes"].values()))
+    response = fetch("GET", machine.url + "/admin/volumes", headers=headers)
+
+    states = []
+    for volume in json.loads(response.body)["volumes"]:
+        states.append(volume["state"])
+        states.extend(disk["state"] for disk in volume["subvolumes"].values())
+    return any(state != "up" for state in states)
 
 
-def seconds_until(what, condition):
+def seconds_until_failure_is_seen(machine):
     began = time.monotonic()
-    wait_for(what, condition, every=0.05)
+    wait_for(f"{machine.host} notices the failure", lambda: sees_failure(machine), every=0.05)
     return time.monotonic() - began
 
 
 @real_timeouts
 class FailuresWhileIdle(FailoverTest):
     @has_speed_limit
-    def test_failover_and_failed_disks(self):
+    def test_idle_stores_notice_a_dead_disk_a_hung_disk_and_a_lost_leader(self):
         need_disks()
         folder = self.enterContext(tempfile.TemporaryDirectory(prefix="larder-disk.", dir=temp_root()))
         disk = Disk(folder)
@@ -51,37 +56,42 @@ class FailuresWhileIdle(FailoverTest):
         # Three stores become idle: a cluster, and two single machines whose second disks will fail.
         cluster = self.start_cluster()
         dying, hanging = self.new_hosts(2)
-        hanging.more["volume"] = ["--reserve=0"]
-        for machine, second_disk in (dying, "b"), (hanging, disk.path + "/b"):
-            self.found_store(machine, second_disk)
-            self.fill(machine, objects(5))
-        address = status(cluster[0])["cluster"]["writer"]
-        leader, follower, _ = sorted(cluster, key=lambda machine: not machine.url.endswith(address))
-        time.sleep(IDLE_SECONDS)
+        self.found_store(dying, "b")
+        self.fill(dying, objects(5))
+        hanging.more["volume"] = ["--reserve=0"]  # Its second disk is small.
+        self.found_store(hanging, disk.path + "/b")
+        self.fill(hanging, objects(5))
 
-        self.assertFalse(any(map(sees_failure, (dying, hanging, follower))))
+        leader_address = status(cluster[0])["cluster"]["writer"]
+        [leader] = [machine for machine in cluster if machine.url.endswith(leader_address)]
+        follower = next(machine for machine in cluster if machine is not leader)
+        time.sleep(IDLE_SECONDS)
+        for machine in (dying, hanging, follower):
+            self.assertFalse(sees_failure(machine), machine.host)
 
         # One disk dies, which the test simulates by renaming its directory.
         os.rename(dying / "b/volume", dying / "b/gone")
-        speed_limit("seconds until a dead disk is noticed",
-                    seconds_until("the dead disk is noticed", lambda: sees_failure(dying)), 2)
+        seconds = seconds_until_failure_is_seen(dying)
+        speed_limit("seconds until a dead disk is noticed", seconds, limit=2)
 
         # Another disk stops responding.
         self.addCleanup(disk.go_on)
         disk.hang()
-        speed_limit("seconds until a hung disk is noticed",
-                    seconds_until("the hung disk is noticed", lambda: sees_failure(hanging)), 13)
+        seconds = seconds_until_failure_is_seen(hanging)
+        speed_limit("seconds until a hung disk is noticed", seconds, limit=13)
         disk.go_on()
 
         # The cluster's leader loses its network.
         self.disconnect(leader)
         self.addCleanup(self.reconnect, leader)
         began = time.monotonic()
-        speed_limit("seconds until a follower notices the leader's volume",
-                    seconds_until("the volume is down", lambda: sees_failure(follower)), 3)
+        seconds = seconds_until_failure_is_seen(follower)
+        speed_limit("seconds until a follower notices the leader's volume", seconds, limit=3)
+
+        # Another master becomes the leader.
         wait_for("a write succeeds", lambda: follower.request("PUT", "/after", b"x").status in (201, 204),
                  every=0.1, ignoring=OSError)
-        speed_limit("seconds until a write succeeds without the leader", time.monotonic() - began, 10)
+        speed_limit("seconds until a write succeeds without the leader", time.monotonic() - began, limit=10)
         self.assert_readable(follower, self.stored)
 
 

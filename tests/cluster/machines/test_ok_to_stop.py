@@ -1,8 +1,8 @@
 """`larder ok-to-stop` says whether a machine may go, and a grown store calls its machines by one name.
 
-Machine N is storeN at 10.9.0.N, with its master on port 3000 and its first volume on 3001. found_store() creates a
-store on a machine's disk "a", and join() adds a machine. The command exits with 0 if the machine may stop,
-with 1 if it may not, and with 2 for a wrong argument.
+Machine N is storeN at 10.9.0.N, with its master on port 3000 and its first volume on 3001. found_store()
+creates a store on a machine's disk "a", join() adds a machine, and start_cluster() does both for three
+machines. A shard is a master that has a part of the keys. A subvolume is one disk of a volume server.
 """
 import os
 import pty
@@ -19,6 +19,20 @@ from shards import ShardsTest
 from supervised import is_alive
 from waiting import wait_for
 
+# The exit statuses of `larder ok-to-stop`
+MAY_STOP = 0
+MUST_NOT_STOP = 1
+WRONG_ARGUMENT = 2
+
+
+def await_verdict(asker, name, phrase):
+    """Repeats `larder ok-to-stop NAME` until it prints the phrase, and returns its output."""
+    def verdict_if_expected():
+        verdict = asker.run_larder("ok-to-stop", name, exit_status=ANY).stdout
+        return verdict if phrase in verdict else None
+
+    return wait_for(f"ok-to-stop says '{phrase}'", verdict_if_expected, every=0.1)
+
 
 def status_on_terminal(machine):
     screen_fd, terminal_fd = pty.openpty()
@@ -34,41 +48,48 @@ def status_on_terminal(machine):
 class OkToStop(FailoverTest):
     def test_one_of_three_machines_may_stop(self):
         first, second, third = self.start_cluster()
-        # An unknown name gets the list of machines, and a name with a port is refused.
-        self.assertIn(f"  store3  {third.host}\n",
-                      second.run_larder("ok-to-stop", "store9", exit_status=2).stderr)
-        self.assertIn("without a port", second.run_larder("ok-to-stop", "store3:3001", exit_status=2).stderr)
 
-        def third_may_stop():
-            verdict = second.run_larder("ok-to-stop", "Store3", exit_status=ANY).stdout
-            return verdict.startswith("Store3 may be stopped or replaced now")
+        # An unknown name gets the list of machines.
+        refusal = second.run_larder("ok-to-stop", "store9", exit_status=WRONG_ARGUMENT)
+        self.assertIn(f"  store3  {third.host}\n", refusal.stderr)
 
-        wait_for("the third machine may stop", third_may_stop, every=0.1)
+        # A name with a port is refused.
+        refusal = second.run_larder("ok-to-stop", "store3:3001", exit_status=WRONG_ARGUMENT)
+        self.assertIn("without a port", refusal.stderr)
+
+        # In a healthy store, a machine may stop. The case of its name does not matter.
+        verdict = await_verdict(second, "Store3", "may be stopped or replaced now")
+        self.assertRegex(verdict, "^Store3 may be stopped or replaced now")
 
         # While one machine is down, only that machine may go.
         third.stop(signal.SIGKILL)
-        self.assertIn("the store would stop", first.run_larder("ok-to-stop", "store2", exit_status=1).stdout)
-        self.assertIn("may be stopped", first.run_larder("ok-to-stop", third.host).stdout)
+        verdict = first.run_larder("ok-to-stop", "store2", exit_status=MUST_NOT_STOP).stdout
+        self.assertIn("the store would stop", verdict)
+        verdict = first.run_larder("ok-to-stop", third.host, exit_status=MAY_STOP).stdout
+        self.assertIn("may be stopped", verdict)
 
-        # The addresses in the status table name the machines too.
+        # The addresses in the status table, whose last heading is ETCD, name the machines too.
         table = first.run_larder("status", exit_status=ANY).stdout.partition("ETCD\n")[2]
-        for machine, exit_status in ((second, 1), (third, 0)):
-            address = re.search(re.escape(machine.host) + r":\d+", table)[0]
-            first.run_larder("ok-to-stop", address, exit_status=exit_status)
+
+        def address_in_table(machine):
+            return re.search(re.escape(machine.host) + r":\d+", table)[0]
+
+        first.run_larder("ok-to-stop", address_in_table(second), exit_status=MUST_NOT_STOP)
+        first.run_larder("ok-to-stop", address_in_table(third), exit_status=MAY_STOP)
         self.assert_serves(second)
 
-    def test_a_member_of_etcd_has_just_stopped(self):
+    def test_no_other_machine_may_stop_just_after_a_member_of_etcd_has_died(self):
         first, _, third = self.start_cluster()
-        wait_for("the second machine may stop",
-                 lambda: "may be stopped" in first.run_larder("ok-to-stop", "store2", exit_status=ANY).stdout,
-                 every=0.1)
+        await_verdict(first, "store2", "may be stopped")
 
         third.server.pause()  # Otherwise the supervisor would start etcd again.
         self.addCleanup(third.server.process.send_signal, signal.SIGCONT)
         etcd = third.parts()["etcd"]
         os.kill(etcd, signal.SIGKILL)
         wait_for("etcd has died", lambda: not is_alive(etcd))
-        self.assertIn("Do not stop", first.run_larder("ok-to-stop", "store2", exit_status=1).stdout)
+
+        verdict = first.run_larder("ok-to-stop", "store2", exit_status=MUST_NOT_STOP).stdout
+        self.assertIn("Do not stop", verdict)
 
     def test_a_corrupt_fragment_is_repaired_first(self):
         first, second, third = self.new_hosts(3)
@@ -81,24 +102,34 @@ class OkToStop(FailoverTest):
         wait_for("the object is coded", lambda: status(first)["erasure"]["coded_keys"] == 1,
                  every=0.1, ignoring=OSError)
         first.settle()
-        [(_, _, fragment)] = files_on(second)
-        flip_in_file(fragment, 7)  # This flips a bit in the byte at offset 7.
 
-        # Only the command's scrub finds the corruption. After the repair, the third machine is not needed.
-        self.assertIn("only if a scrub", first.run_larder("ok-to-stop", "--no-scrub", "store3").stdout)
-        self.assertRegex(first.run_larder("ok-to-stop", "store3").stdout,
-                         "(?s)1 corrupt.*may be stopped or replaced")
+        [(_key, _label, fragment_path)] = files_on(second)
+        flip_in_file(fragment_path, at=7)
+
+        # Without a scrub, the command misses the corruption, and says that its verdict is conditional.
+        verdict = first.run_larder("ok-to-stop", "--no-scrub", "store3").stdout
+        self.assertIn("only if a scrub", verdict)
+
+        # Its scrub finds the corruption. After the repair, the third machine is not needed.
+        verdict = first.run_larder("ok-to-stop", "store3").stdout
+        self.assertRegex(verdict, "(?s)1 corrupt.*may be stopped or replaced")
         third.stop(signal.SIGKILL)
         first.catch_up()
         self.assert_readable(first, stored)
 
-    def test_the_first_machine_of_a_grown_store(self):
-        first, second = self.new_hosts(2)
-        first.start("a")
-        refusal = first.run_larder("ok-to-stop", "store1", exit_status=1)
+    def test_the_only_machine_may_not_stop(self):
+        [machine] = self.new_hosts(1)
+        machine.start("a")
+
+        refusal = machine.run_larder("ok-to-stop", "store1", exit_status=MUST_NOT_STOP)
+
         self.assertIn("it has all of the store's disks", refusal.stdout)
         # Waiting would not help, so the command must not suggest another attempt.
         self.assertNotIn("again", refusal.output)
+
+    def test_the_first_machine_of_a_grown_store_is_known_by_its_name(self):
+        first, second = self.new_hosts(2)
+        first.start("a")
 
         first.restart("a", "--listen", "0.0.0.0")
         self.join(second, first)
@@ -109,26 +140,28 @@ class OkToStop(FailoverTest):
         screen = status_on_terminal(first)
         self.assertIn("store1 (10.9.0.1:3000)", screen)
         self.assertNotIn("127.0.0.1", screen)
-        self.assertRegex(first.run_larder("drain", "--stop", "store1").stdout, "^10.9.0.1:3001: ")
-        self.assertIn("Do not stop", first.run_larder("ok-to-stop", "store1", exit_status=1).stdout)
+        drain = first.run_larder("drain", "--stop", "store1")
+        self.assertRegex(drain.stdout, "^10.9.0.1:3001: ")
+        verdict = first.run_larder("ok-to-stop", "store1", exit_status=MUST_NOT_STOP).stdout
+        self.assertIn("Do not stop", verdict)
 
 
 class WithShards(ShardsTest):
     def test_all_shards_are_asked(self):
         store = self.new_store(volumes=2, subvolumes=1)
         second_shard = store.join()
+
+        # The other volumes are on "127.0.0.1", so this volume counts as a machine of its own.
         third_volume = f"localhost:{store.new_volume().port}"
         store.run_larder("add-volume", third_volume)
         for number in range(20):
             self.expect(store.put(f"/{number}", "content"), 201)
-
-        wait_for("the machine may stop",
-                 lambda: "may be stopped" in store.run_larder("ok-to-stop", "localhost",
-                                                              exit_status=ANY).stdout)
+        await_verdict(store, "localhost", "may be stopped")
 
         second_shard.kill()
-        self.assertIn("the store cannot tell",
-                      store.run_larder("ok-to-stop", "localhost", exit_status=1).stdout)
+
+        verdict = store.run_larder("ok-to-stop", "localhost", exit_status=MUST_NOT_STOP).stdout
+        self.assertIn("the store cannot tell", verdict)
 
 
 class UntestableDisk(ShardsTest):
@@ -140,4 +173,5 @@ class UntestableDisk(ShardsTest):
                  lambda: b"read-only" in fetch("GET", volume.url + "/admin/health").body)
 
         host = volume.address.rpartition(":")[0]
-        self.assertIn("Do not stop", store.run_larder("ok-to-stop", host, exit_status=1).stdout)
+        verdict = store.run_larder("ok-to-stop", host, exit_status=MUST_NOT_STOP).stdout
+        self.assertIn("Do not stop", verdict)

@@ -5,17 +5,18 @@ If no other machine passes, the leader "stands in": it passes although objects a
 risk if it would be lost with one more machine. A machine has a seat if it runs one of the three members of
 etcd.
 
-The machines run like the pods of the Helm chart. `self.pods` has those that launch() lists in --machines.
-install() sets that list and starts a store, and restart_with_empty_disks() restarts a machine with empty disks. await_probe()
-waits until the machines pass at the same time. holds() returns the keys of which a disk has a replica.
-`machine.more` has further options for a machine's master and volume servers. `self.stored` has the objects
-that the store must have. assert_serves() writes one more object through a machine, and reads them all back.
+The machines run like the pods of the Helm chart, each with the disk "a". `self.pods` has those that launch()
+lists in --machines. install() sets that list and starts a store. await_probe() waits until the machines pass
+at the same time. holds() returns the keys of which a disk has a replica. `machine.more` has further options
+for a machine's master and volume servers. `self.stored` has the objects that the store must have.
+assert_serves() writes one more object through a machine, and reads them all back.
 """
 import contextlib
 import os
 import signal
 import time
 import unittest
+from functools import partial
 
 from failover import status
 from harness import fetch, file_path
@@ -50,11 +51,12 @@ def frozen(machine, part):
 @contextlib.contextmanager
 def hanging_disk(machine):
     """Freezes the machine's volume server. Every master has noticed that when the block begins."""
+    def sees_a_volume_down(peer):
+        return any(volume["state"] == "down" for volume in peer.volumes())
+
     with frozen(machine, "a"):
         for peer in machine.peers:
-            wait_for("the volume is down",
-                     lambda peer=peer: any(volume["state"] == "down" for volume in peer.volumes()),
-                     every=0.1, ignoring=OSError)
+            wait_for("the volume is down", partial(sees_a_volume_down, peer), every=0.1, ignoring=OSError)
         yield
 
 
@@ -62,9 +64,23 @@ def reports_risk(machine):
     return "would be lost with one more machine" in probe(machine)[1]
 
 
+def await_risk(machine):
+    wait_for(f"{machine.host} fails the probe, because objects are at risk", lambda: reports_risk(machine),
+             every=0.1)
+
+
+def passing(machines):
+    return [machine for machine in machines if passes(machine)]
+
+
+def reporting_risk(machines):
+    return [machine for machine in machines if reports_risk(machine)]
+
+
 @real_timeouts
 class Probe(OrchestratedTest):
-    def store_everywhere(self, stored):
+    def store_and_settle(self, stored):
+        """Stores the objects, waits until no work on them is queued, and returns them."""
         self.fill(self.pods[0], stored)
         self.pods[0].settle()
         return stored
@@ -76,6 +92,7 @@ class Probe(OrchestratedTest):
                 return False
             page = status(machine)
             return page and page["repair"]["rounds"] and not page["sweep"]["running"]
+
         wait_for("the leader has run the repair", lambda: any(map(has_ended, self.pods)), every=0.2)
 
     def assert_held_up(self, machine):
@@ -84,16 +101,19 @@ class Probe(OrchestratedTest):
             code, text = probe(machine)
             self.assertNotEqual(code, 200)
             return "would be lost with one more machine" in text
+
         wait_for(f"{machine.host} says why it is not ready", is_held_up, every=0.1)
         self.expect(fetch("GET", machine.url + "/admin/health"), 200)
 
-    def test_wipes_in_turn(self):
+    def test_the_machines_can_be_wiped_in_turn(self):
         first, _, third = self.install(self.new_pods(3))
-        self.stored = self.store_everywhere(objects(100))
-        self.store_everywhere({"/lost": b"lost", "/unlinked": b"unlinked"})
+        self.stored = self.store_and_settle(objects(100))
+
+        # One more object is unlinked (hidden, but not deleted), and another loses all its replicas.
+        self.store_and_settle({"/lost": b"lost", "/unlinked": b"unlinked"})
         self.soon(lambda: first.request("UNLINK", "/unlinked"), 204)
         remove_replicas("/lost", *self.pods)
-        old = {*self.stored, "/unlinked"}
+        older_keys = {*self.stored, "/unlinked"}
 
         # Neither a lost object nor writes that a machine has missed block the probe.
         third.stop()
@@ -106,26 +126,30 @@ class Probe(OrchestratedTest):
         for machine in self.pods:
             self.restart_with_empty_disks(machine)
             self.await_probe(*self.pods)
-            self.assertEqual(len(machine.holds("a", old)), len(old))
+            self.assertEqual(machine.holds("a", older_keys), older_keys)
         self.assert_serves(first)
 
     def test_full_disks(self):
         first, second, third = self.install(self.new_pods(3))
-        stored = self.store_everywhere(objects(5))
+        stored = self.store_and_settle(objects(5))
 
-        second.more["volume"] = third.more["volume"] = FULL
+        # One machine is wiped, and has no space to be refilled. All pass, because two still have every
+        # object.
+        third.more["volume"] = FULL
         self.restart_with_empty_disks(third)
-        self.await_probe(*self.pods)  # Two machines still have every object.
+        self.await_probe(*self.pods)
 
         # With a second empty machine, only the machine with the objects passes.
+        second.more["volume"] = FULL
         self.restart_with_empty_disks(second)
         self.assert_held_up(second)
-        wait_for("the other empty machine fails again", lambda: reports_risk(third), every=0.1)
+        await_risk(third)
         self.await_probe(first)
 
-        with hanging_disk(first):  # The only source may return, so its objects do not count as lost.
+        # The only source hangs. It may return, so its objects count as at risk, and not as lost.
+        with hanging_disk(first):
             first.await_output("would be lost with one more machine")
-            wait_for("only the leader may pass", lambda: sum(map(reports_risk, self.pods)) >= 2, every=0.1)
+            wait_for("only the leader may pass", lambda: len(reporting_risk(self.pods)) >= 2, every=0.1)
 
         # All pass again once one machine has space to be refilled.
         second.more["volume"] = []
@@ -133,58 +157,61 @@ class Probe(OrchestratedTest):
         self.await_probe(*self.pods)
         self.assertEqual(second.holds("a", stored), set(stored))
 
-    def test_disk_fails_after_the_pass(self):
+    def test_a_machine_fails_the_probe_again_when_its_disk_hangs(self):
         """With two replicas, any failure leaves objects on one machine. Only the failed one reports that."""
         machines = self.new_pods(3)
         for machine in machines:
             machine.options = ["--replicas=2"]
         first, second, third = self.install(machines)
-        self.store_everywhere(objects(30))
+        self.store_and_settle(objects(30))
 
         with hanging_disk(second):
-            wait_for("the probe fails again", lambda: reports_risk(second), every=0.1)
+            await_risk(second)
             self.await_probe(first, third)
+
+            # A leader might have stood in while this master was frozen, so the master must then check all
+            # objects again, and not only those on its own machine.
             with frozen(third, "master"):
-                # A leader might have stood in after this time, so this master must then check all objects
-                # again, and not only those on its own machine.
                 time.sleep(LEAD_SECONDS)
-            wait_for("it reports the objects of other machines too", lambda: reports_risk(third), every=0.1)
+            await_risk(third)
+
         self.await_probe(*self.pods)
 
-    def test_machines_without_a_seat(self):
+    def test_the_followers_report_for_machines_without_a_seat_that_are_gone(self):
         """The fourth and fifth machines report their own faults. After `kubectl scale` has removed them, the
         remaining followers report for them."""
         machines = self.new_pods(5)
-        kept, later = self.install(machines[:3]), machines[3:]
+        seated = self.install(machines[:3])
+        fourth, fifth = machines[3:]
         self.pods = machines
-        self.launch(*later)
-        for machine in later:
-            machine.await_banner()
+        self.launch(fourth, fifth)
+        fourth.await_banner()
+        fifth.await_banner()
         self.await_cluster(*machines)
-        self.store_everywhere(objects(150))
+        self.store_and_settle(objects(150))
         self.await_probe(*machines)
 
         # If the disks of the two later machines hang, only those machines fail the probe.
-        with frozen(later[0], "a"), frozen(later[1], "a"):
-            for machine in later:
-                wait_for("the probe fails again", lambda machine=machine: reports_risk(machine), every=0.1)
-            self.await_probe(*kept)
+        with frozen(fourth, "a"), frozen(fifth, "a"):
+            await_risk(fourth)
+            await_risk(fifth)
+            self.await_probe(*seated)
 
         # If they are gone, two of the remaining machines fail in their place.
-        for machine in later:
-            machine.stop()
-        wait_for("only one machine passes",
-                 lambda: sum(map(reports_risk, kept)) == 2 and any(map(passes, kept)), every=0.2)
+        fourth.stop()
+        fifth.stop()
+        wait_for("only one machine passes", lambda: len(reporting_risk(seated)) == 2 and passing(seated),
+                 every=0.2)
 
         # One machine still passes after the leader has stopped.
-        leader = next(filter(passes, kept))
+        leader = passing(seated)[0]
         leader.stop()
-        wait_for("the next leader passes", lambda: any(map(passes, kept)), every=0.2)
+        wait_for("the next leader passes", lambda: passing(seated), every=0.2)
 
-        self.launch(leader, *later)
+        self.launch(leader, fourth, fifth)
         self.await_probe(*machines)
 
-    def test_volume_is_not_registered(self):
+    def test_a_machine_fails_the_probe_until_its_volume_is_registered(self):
         """The store knows no volume at the machine's new address until it has reached one there."""
         *others, third = self.install(self.new_pods(3))
         third.stop()
@@ -204,63 +231,69 @@ class Probe(OrchestratedTest):
     def test_one_machine_stays_in_service(self):
         """Each machine waits for an object that only another one has, and no disk has space for it."""
         first, second, third = self.install(self.new_pods(3))
-        stored = self.store_everywhere({"/on-first": b"1", "/on-second": b"2"})
+        stored = self.store_and_settle({"/on-first": b"1", "/on-second": b"2"})
         self.await_first_repair()
         remove_replicas("/on-first", second, third)
         remove_replicas("/on-second", first, third)
-        # `larder verify` finds that the replicas are missing.
-        first.run_larder("verify", exit_status=1)
+        first.run_larder("verify", exit_status=1)  # This finds that the replicas are missing.
         for machine in self.pods:
             machine.stop()
             machine.more["volume"] = FULL
-        self.assertEqual([pod.holds("a", stored) for pod in self.pods],
-                         [{"/on-first"}, {"/on-second"}, set()])
+        self.assertEqual(first.holds("a", stored), {"/on-first"})
+        self.assertEqual(second.holds("a", stored), {"/on-second"})
+        self.assertEqual(third.holds("a", stored), set())
 
-        # One machine passes nevertheless, and it is the leader.
+        # One machine passes nevertheless, but only after Kubernetes can no longer take an earlier leader
+        # for ready too.
         began = time.monotonic()
         self.launch(*self.pods)
         ready = wait_for("a machine passes", lambda: next(filter(passes, self.pods), None), every=0.2)
-        # For this long, Kubernetes might take an earlier leader for ready too.
         self.assertGreater(time.monotonic() - began, KUBERNETES_LAG)
+
+        # That machine is the leader.
+        def fails_or_leads(machine):
+            _, text = probe(machine)
+            return "would be lost" in text or status(machine).get("cluster", {}).get("role") == "writer"
+
         for machine in self.pods:
-            wait_for("only the leader passes",
-                     lambda machine=machine: "would be lost" in probe(machine)[1]
-                     or status(machine).get("cluster", {}).get("role") == "writer",
-                     every=0.1, ignoring=OSError)
+            wait_for("only the leader passes", partial(fails_or_leads, machine), every=0.1, ignoring=OSError)
 
         # It accepts the deletes that end the risk.
         for key in stored:
-            self.soon(lambda key=key: ready.request("DELETE", key), 204)
+            self.soon(partial(ready.request, "DELETE", key), 204)
         self.await_probe(*self.pods)
 
-    def test_growing_and_rolling_back(self):
+    def test_a_store_grows_but_a_rollback_to_fewer_machines_halts(self):
         machines = self.new_pods(5)
-        [first] = self.install(machines[:1])
+        first, second, third, fourth, fifth = machines
+        self.install([first])
         stored = self.fill(first, objects(20))
 
         # The store grows from one machine to three.
         first.stop()
-        _, second, third = self.pods = machines[:3]
+        self.pods = [first, second, third]
         self.launch(*self.pods)
         self.await_probe(second, third, first)
         self.assertEqual(second.holds("a", stored) | third.holds("a", stored), set(stored))
 
         # It grows to five.
         self.pods = machines
-        self.launch(*machines[3:])
+        self.launch(fourth, fifth)
         for machine in machines:
             machine.await_banner()
         self.await_cluster(*machines)
-        self.store_everywhere(objects(60, "/later/"))
+        self.store_and_settle(objects(60, "/later/"))
 
-        # A rollback to three machines halts at the first restart, until the other two return.
-        self.pods = machines[:3]
-        for machine in machines[3:]:
-            machine.stop()
+        # A rollback to three machines halts at the first restart.
+        self.pods = [first, second, third]
+        fourth.stop()
+        fifth.stop()
         self.restart(third)
         self.assert_held_up(third)
+
+        # All pass again when the other two return.
         self.pods = machines
-        self.launch(*machines[3:])
+        self.launch(fourth, fifth)
         self.await_probe(*machines)
 
     def test_a_pod_with_one_of_two_replicas_is_scaled_away(self):
@@ -269,26 +302,33 @@ class Probe(OrchestratedTest):
             machine.options = ["--replicas=2"]
         *others, last = self.install(machines)
         self.await_cluster(*machines)
-        self.store_everywhere(objects(100))
+        self.store_and_settle(objects(100))
 
+        # Some objects now have one replica, so only the leader passes, by standing in.
         last.stop()
         wait_for("only one pod passes",
-                 lambda: sum(map(passes, others)) == 1 and sum(map(reports_risk, others)) == 2, every=0.1)
+                 lambda: len(passing(others)) == 1 and len(reporting_risk(others)) == 2, every=0.1)
+
         self.launch(last)
         self.await_probe(*machines)
 
     @unittest.skipUnless(os.environ.get("SOAK"), "runs in `make soak`")
-    def test_pods_on_one_node(self):
+    def test_the_probe_protects_pods_on_one_node(self):
         """The chart gives each pod its node as the zone, also when it upgrades a store that had none."""
-        first, _, third = self.install(self.new_pods(3))
-        self.stored = self.store_everywhere(objects(5))
-
-        # The probe still waits for each machine, although all are in one zone.
+        first, second, third = self.install(self.new_pods(3))
+        self.stored = self.store_and_settle(objects(5))
         for machine in self.pods:
-            machine.options = ["--zone=node-1.example"]
-            (self.restart_with_empty_disks if machine is third else self.restart)(machine)
+            machine.options = ["--zone=node-1.example"]  # This takes effect at the next start.
+
+        for machine in (first, second):
+            self.restart(machine)
             machine.await_banner()
             self.await_probe(*self.pods)
+
+        # The probe still waits until a wiped machine is refilled, although all are in one zone.
+        self.restart_with_empty_disks(third)
+        third.await_banner()
+        self.await_probe(*self.pods)
         self.assertEqual(third.holds("a", self.stored), set(self.stored))
 
         # The status promises nothing about machines or zones, but the store survives the loss of a pod.

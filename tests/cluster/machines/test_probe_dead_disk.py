@@ -1,9 +1,9 @@
 """A dead disk casts no doubt on the replicas with which another machine has been refilled.
 
-The machines run like the pods of the Helm chart. restart_with_empty_disks() restarts a machine with an empty disk, and
-await_probe() waits until the machines pass the readiness probe. parts()["a"] is the process of a machine's
-volume server. With --down-after=1h, the store does not give up on the hung volume.
+The machines run like the pods of the Helm chart, each with the disk "a". await_probe() waits until they pass
+the readiness probe. With --down-after=1h, the store does not give up on the hung volume.
 """
+import contextlib
 import os
 import signal
 import unittest
@@ -17,9 +17,24 @@ from timing import real_timeouts
 from waiting import wait_for
 
 
+@contextlib.contextmanager
+def hanging_disk(machine, *, noticed_by):
+    """Freezes the machine's volume server. The master of `noticed_by` knows that when the block begins."""
+    def is_noticed():
+        return any(volume["state"] == "down" for volume in noticed_by.volumes())
+
+    volume_server = machine.parts()["a"]
+    os.kill(volume_server, signal.SIGSTOP)
+    try:
+        wait_for("the volume is down", is_noticed, every=0.1, ignoring=OSError)
+        yield
+    finally:
+        os.kill(volume_server, signal.SIGCONT)
+
+
 @real_timeouts
 class DeadDisk(OrchestratedTest):
-    def test_another_machine_is_replaced(self):
+    def test_the_new_replicas_of_a_refilled_machine_count(self):
         machines = self.new_pods(3)
         for machine in machines:
             machine.more["master"] = ["--down-after=1h"]
@@ -27,46 +42,38 @@ class DeadDisk(OrchestratedTest):
         stored = self.fill(first, objects(10))
         first.settle()
 
-        # While one volume hangs, another machine is refilled, and its new replicas count.
-        hung = third.parts()["a"]
-        os.kill(hung, signal.SIGSTOP)
-        try:
-            wait_for("the volume is down", lambda: "down" in [volume["state"] for volume in first.volumes()],
-                     every=0.1, ignoring=OSError)
+        def all_objects_have_two_replicas():
+            # This lists how many objects have 0, 1, 2 and 3 replicas.
+            return status(first).get("census", {}).get("copies") == [0, 0, len(stored), 0]
+
+        with hanging_disk(third, noticed_by=first):
+            # Another machine is refilled, and its new replicas count.
             self.restart_with_empty_disks(second)
-            self.await_replicas(second, "a", stored)
+            self.await_replicas(second, disks=["a"], keys=stored)
             self.await_probe(*machines)
-            # The census lists how many objects have 0, 1, 2 and 3 replicas.
-            wait_for("the new replicas count",
-                     lambda: status(first).get("census", {}).get("copies") == [0, 0, len(stored), 0],
-                     every=0.1, ignoring=OSError)
+            wait_for("the new replicas count", all_objects_have_two_replicas, every=0.1, ignoring=OSError)
+
             # A replica vanishes from the hung disk.
             os.remove(f"{third / 'a'}/volume{file_path('/photos/0')}")
-        finally:
-            os.kill(hung, signal.SIGCONT)
 
-        # The replicas that could not be checked are checked when their disk returns.
-        self.await_replicas(third, "a", stored)
+        # When the disk returns, its replicas are checked, and the missing replica is restored.
+        self.await_replicas(third, disks=["a"], keys=stored)
 
 
 @real_timeouts
 class DeadDiskWithFragments(CodedPodsTest):
-    def test_another_machine_is_replaced(self):
+    def test_a_machine_that_is_refilled_with_fragments_passes_the_probe(self):
         # The store gets two objects, each as two data and two parity fragments, one on each machine.
-        first, second, third, _ = machines = self.install_coded("2+2", 2, "--down-after=1h", pods=4)
+        object_count = 2
+        machines = self.install_coded("2+2", object_count, "--down-after=1h", pods=4)
+        first, second, third, _ = machines
 
-        hung = third.parts()["a"]
-        os.kill(hung, signal.SIGSTOP)
-        try:
-            wait_for("the volume is down", lambda: "down" in [volume["state"] for volume in first.volumes()],
-                     every=0.1, ignoring=OSError)
+        with hanging_disk(third, noticed_by=first):
             self.restart_with_empty_disks(second)
-            # has_share() is true if the machine has one fragment of each object, and no replica.
-            wait_for("the machine is refilled", lambda: self.has_share(second, self.stored),
-                     every=0.1, ignoring=OSError)
+
+            wait_for("the machine has one fragment of each object, and no replica",
+                     lambda: self.has_share(second, self.stored), every=0.1, ignoring=OSError)
             self.await_probe(*machines)
-        finally:
-            os.kill(hung, signal.SIGCONT)
 
 
 if __name__ == "__main__":

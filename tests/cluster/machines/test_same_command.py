@@ -11,6 +11,7 @@ machine, and reads them all back. holds() returns the keys of which a disk has a
 import http.client
 import json
 import ssl
+from typing import NamedTuple
 
 from command_runner import ANY, run_command
 from failover import FailoverTest, status
@@ -24,14 +25,27 @@ MACHINES = "10.9.0.3,10.9.0.1, 10.9.0.2:3000"  # The order, a space and the defa
 COMMAND = ["--machines", MACHINES, "--secret", "secret", "--root-user", "root",
            "--root-password-file", "password", "--buckets", "invoices", "a", "b"]
 
+WRONG_COMMAND_LINE = 2  # This is an exit status.
+WRONG_MACHINE = 1  # This is the exit status for a command line that does not suit this machine.
+
+
+class Refusal(NamedTuple):
+    options: list
+    message: str
+    exit_status: int = WRONG_COMMAND_LINE
+
 
 class SameCommand(FailoverTest):
-    def prepared_hosts(self, count):
+    def setUp(self):
+        super().setUp()
+        self.stored = {}
+
+    def hosts_with_secrets(self, count):
+        """Returns new machines that have the files "secret" and "password"."""
         machines = self.new_hosts(count)
         for machine in machines:
             (machine / "secret").write_text(SECRET)
             (machine / "password").write_text("a-long-password\n")
-        self.stored = {}
         return machines
 
     def start_all(self, machines, *command):
@@ -55,18 +69,22 @@ class SameCommand(FailoverTest):
         self.assertIn(b"no store yet", response.read())
 
     @real_timeouts
-    def test_founding_and_refilling(self):
-        first, second, third = machines = self.prepared_hosts(3)
+    def test_the_machines_found_one_store_together_and_refill_a_wiped_one(self):
+        machines = self.hosts_with_secrets(3)
+        first, second, third = machines
 
-        # A machine that is unresponsive, or has another secret or another list, may have a store. The
-        # others must therefore wait, and create none.
+        # A machine that is unresponsive may have a store. The others must therefore wait, and create none.
         first.launch(*COMMAND)
         second.launch(*COMMAND)
         self.assert_waits(first, "waiting for 10.9.0.3:3000")
+
+        # They also wait for a machine that has another secret.
         (third / "other").write_text(SECRET.upper())
         third.launch(*COMMAND, "--secret", "other")
         self.assert_waits(first, "this cluster secret. Check that all machines have the same --secret")
         third.stop()
+
+        # They also wait for a machine that has another list.
         third.launch(*COMMAND, "--machines", "10.9.0.9")
         self.assert_waits(first, "was given other options")
         self.assert_waits(second, "was given other options")
@@ -77,12 +95,16 @@ class SameCommand(FailoverTest):
         self.give_etcd(third, 'case $1 in --version) echo "etcd Version: 3.5.0";; *) exit 1;; esac')
         third.launch(*COMMAND)
         first.home = first / "a"  # Its banner comes only after it has waited for the store to be ready.
-        wait_for("it has created the store", lambda: first.read_settings() or first.url, ignoring=OSError)
+        wait_for("it has created the store", (first / "a/client.conf").exists)
+        first.read_settings()
         wait_for("its master responds", lambda: status(first), every=0.1, ignoring=OSError)
-        wait_for("all volumes are up", lambda: [volume["state"] for volume in first.volumes()] == ["up"] * 6,
+        volume_count = 2 * len(machines)
+        wait_for("all volumes are up",
+                 lambda: [volume["state"] for volume in first.volumes()] == ["up"] * volume_count,
                  every=0.1, ignoring=OSError)
         self.assertFalse(status(first)["ready"])
-        self.assertIn(b"waiting for three machines", self.expect(first.request("PUT", "/k", b"v"), 503).body)
+        refusal = self.expect(first.request("PUT", "/k", b"v"), 503)
+        self.assertIn(b"waiting for three machines", refusal.body)
 
         # With a working etcd on the third machine, the cluster forms.
         third.stop()
@@ -92,7 +114,8 @@ class SameCommand(FailoverTest):
             machine.await_banner()
         self.await_cluster(*machines)
         self.assertEqual(status(third)["replicas"], 3)
-        self.assertIn(b"invoices", self.soon(lambda: second.s3().get("/"), 200).body)
+        buckets = self.soon(lambda: second.s3().get("/"), 200)
+        self.assertIn(b"invoices", buckets.body)
         self.stored = self.fill(second, objects(8))
         store_id = first.record()["store"]
 
@@ -101,16 +124,18 @@ class SameCommand(FailoverTest):
         guarded = [*COMMAND, "--state-file", first.root / "has-store"]
         first.restart(*guarded)
         first.stop()
-        for disk in "ab":
-            wipe(first / disk)
+        wipe(first / "a")
+        wipe(first / "b")
         self.assert_refused(first, guarded, "refill new disks from the other machines")
         self.assert_refused(first, [*guarded, "--replace", "a"], "this machine has had a store")
 
-        # While the others are down, it creates no second store. When they return, it refills.
+        # Without the state file it starts, but creates no second store while the others are down.
         second.stop()
         third.stop()
         first.launch(*COMMAND)
         self.assert_waits(first, "waiting for 10.9.0.2:3000")
+
+        # When they return, it is refilled.
         second.launch(*COMMAND)
         third.launch(*COMMAND)
         self.assertIn("is refilled from the other machines", first.await_banner())
@@ -125,11 +150,15 @@ class SameCommand(FailoverTest):
 
     @real_timeouts
     def test_a_store_of_one_machine_grows(self):
-        first, second, third = machines = self.prepared_hosts(3)
+        machines = self.hosts_with_secrets(3)
+        first, second, third = machines
         common = ["--secret", "secret", "a"]
         for machine in second, third:
             machine.env = ["MINIO_ROOT_USER=minioadmin", "MINIO_ROOT_PASSWORD=minioadmin"]
-        self.assertIn("has created a new store", first.start("--machines", "10.9.0.1", *common))
+
+        # A machine that is alone in its list creates a store.
+        banner = first.start("--machines", "10.9.0.1", *common)
+        self.assertIn("has created a new store", banner)
         self.stored = self.fill(first, objects(3))
 
         # With a longer list, the new machines join, and their root user does not become the store's.
@@ -138,77 +167,125 @@ class SameCommand(FailoverTest):
         self.assert_serves(third)
         self.assertIn("the store was not created with them", third.output())
         self.assertNotIn("minioadmin", first.run_larder("key", "list").output)
-        self.assertIn("--machines lists 1", first.restart("--machines", "10.9.0.1", *common))
 
-        # Only a first start that was interrupted, before its disk had a name, can do without the token.
+        # A start with the shorter list points out the difference.
+        banner = first.restart("--machines", "10.9.0.1", *common)
+        self.assertIn("--machines lists 1", banner)
+
+        # A machine that has joined does not start without its token.
         second.stop()
         (second / "a/security/token").unlink()
-        self.assert_refused(second, ["--machines", MACHINES, *common], "its token is missing", status=2)
+        self.assert_refused(second, ["--machines", MACHINES, *common], "its token is missing",
+                            status=WRONG_COMMAND_LINE)
+
+        # The exception is a first start that was interrupted before its disk had a name.
         record = second.record()
         record["disks"][0]["name"] = ""
         (second / "a/members.json").write_text(json.dumps(record))
         second.start("--machines", MACHINES, *common)
         self.await_cluster(*machines)
 
+    def check_forms_store_with_minios_variables(self, machines, *options):
+        first, second, _ = machines
+        for machine in machines:
+            machine.env = ["MINIO_ROOT_USER=root", "MINIO_ROOT_PASSWORD=a-long-password"]
+            machine.launch("--machines", MACHINES, "--secret", "secret", *options, "a")
+        for machine in machines:
+            banner = machine.await_banner()
+            self.assertNotIn("are ignored", banner)
+
+        def put_succeeds_silently():
+            put = second.run_larder("put", "greeting", data=b"hello", exit_status=ANY)
+            return put.exit_status == 0 and not put.output
+
+        wait_for("a follower accepts a write", put_succeeds_silently, every=0.1)
+        self.assertEqual(first.run_larder("get", "greeting").stdout, "hello")
+
     @real_timeouts
-    def test_without_tls_and_with_a_certificate(self):
-        first, second, _ = machines = self.prepared_hosts(3)
-        certificate = first.root / "own.pem"
+    def test_the_machines_form_a_store_without_tls(self):
+        machines = self.hosts_with_secrets(3)
+
+        self.check_forms_store_with_minios_variables(machines, "--no-tls")
+
+    @real_timeouts
+    def test_the_machines_form_a_store_with_their_own_certificate(self):
+        machines = self.hosts_with_secrets(3)
+        certificate = machines[0].root / "own.pem"
         run_command("openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:P-256",
                     "-nodes", "-subj", "/CN=own", "-keyout", certificate, "-out", certificate,
                     "-addext", "subjectAltName=IP:10.9.0.1,IP:10.9.0.2,IP:10.9.0.3")
 
-        def put_succeeds():
-            put = second.run_larder("put", "greeting", data=b"hello", exit_status=ANY)
-            return put.exit_status == 0 and not put.output
+        self.check_forms_store_with_minios_variables(machines, "--tls-cert", certificate)
 
-        # In both setups, the machines form one store and accept MinIO's variables.
-        for options in ["--no-tls", "plain"], ["--tls-cert", certificate, "own"]:
-            for machine in machines:
-                machine.env = ["MINIO_ROOT_USER=root", "MINIO_ROOT_PASSWORD=a-long-password"]
-                machine.launch("--machines", MACHINES, "--secret", "secret", *options)
-            for machine in machines:
-                self.assertNotIn("are ignored", machine.await_banner())
-            wait_for("a follower accepts a write", put_succeeds, every=0.1)
-            self.assertEqual(first.run_larder("get", "greeting").stdout, "hello")
-            for machine in machines:
-                machine.stop()
+    def test_a_list_without_a_secret_is_refused(self):
+        [machine] = self.hosts_with_secrets(1)
 
-    def test_refusals(self):
-        [machine] = self.prepared_hosts(1)
+        self.assert_refused(machine, ["a", "--machines", MACHINES], "needs '--secret FILE'",
+                            status=WRONG_COMMAND_LINE)
+
+    def test_wrong_options_are_refused(self):
+        [machine] = self.hosts_with_secrets(1)
         (machine / "short").write_text(SECRET[:20])
-        up_to_list = ["a", "--secret", "secret", "--machines"]
-        three = [*up_to_list, MACHINES]
+        sixty_five_machines = ",".join(f"m{number}" for number in range(65))
 
-        # A second --machines adds to the list. A wrong command line exits with 2, and one that does not suit
-        # this machine exits with 1.
-        for args, message, exit_status in [
-                (["a", "--machines", MACHINES], "needs '--secret FILE'", 2),
-                ([*three, "--secret", "short"], "at least 32 random characters", 2),
-                ([*three, "--secret", "absent"], "absent", 2),
-                ([*three, "--machines", "10.9.0.1:3000"], "10.9.0.1:3000 twice", 2),
-                ([*three, "--machines", "a/b"], "'a/b' is not valid", 2),
-                ([*up_to_list, "store1;store2"], "at least three machines", 2),
-                ([*up_to_list, ",".join(f"m{number}" for number in range(65))], "the limit is 64", 2),
-                ([*three, "--no-failover"], "leave out --no-failover", 2),
-                ([*three, "--setup-only"], "--setup-only", 2),
-                ([*three, "--advertise", "store9"], "does not list store9", 1),
-                ([*up_to_list, "10.9.0.7 10.9.0.8 10.9.0.9"], "cannot tell which", 1),
-                ([*up_to_list, "10.9.0.1", "--replace", "a"], "nothing to refill", 1)]:
-            with self.subTest(message):
-                self.assert_refused(machine, args, message, exit_status)
-        self.give_etcd(machine, None)
-        self.assert_refused(machine, three, "etcd is not installed", status=2)
+        # A second --secret replaces the first, but a second --machines adds to the list.
+        cases = {
+            "a short secret": Refusal(
+                options=["--machines", MACHINES, "--secret", "short"],
+                message="at least 32 random characters"),
+            "a missing secret file": Refusal(
+                options=["--machines", MACHINES, "--secret", "absent"], message="absent"),
+            "a repeated machine": Refusal(
+                options=["--machines", MACHINES, "--machines", "10.9.0.1:3000"],
+                message="10.9.0.1:3000 twice"),
+            "an invalid name": Refusal(
+                options=["--machines", MACHINES, "--machines", "a/b"], message="'a/b' is not valid"),
+            "two machines": Refusal(
+                options=["--machines", "store1;store2"], message="at least three machines"),
+            "too many machines": Refusal(
+                options=["--machines", sixty_five_machines], message="the limit is 64"),
+            "no failover": Refusal(
+                options=["--machines", MACHINES, "--no-failover"], message="leave out --no-failover"),
+            "only the setup": Refusal(
+                options=["--machines", MACHINES, "--setup-only"], message="--setup-only"),
+            "an unlisted name for this machine": Refusal(
+                options=["--machines", MACHINES, "--advertise", "store9"],
+                message="does not list store9", exit_status=WRONG_MACHINE),
+            "a list without this machine": Refusal(
+                options=["--machines", "10.9.0.7 10.9.0.8 10.9.0.9"],
+                message="cannot tell which", exit_status=WRONG_MACHINE),
+            "a replaced disk on the only machine": Refusal(
+                options=["--machines", "10.9.0.1", "--replace", "a"],
+                message="nothing to refill", exit_status=WRONG_MACHINE),
+        }
+        for case, refusal in cases.items():
+            with self.subTest(case):
+                self.assert_refused(machine, ["a", "--secret", "secret", *refusal.options], refusal.message,
+                                    status=refusal.exit_status)
 
-        # A machine finds itself by its host name, in any spelling, before that resolves.
-        machine.env = []
-        before = snapshot(machine.top)
-        machine.launch(*up_to_list, "STORE1.example.,10.9.0.2,10.9.0.3")
+    def test_a_list_of_three_is_refused_without_etcd(self):
+        [machine] = self.hosts_with_secrets(1)
+        self.give_etcd(machine, script=None)
+
+        self.assert_refused(machine, ["a", "--secret", "secret", "--machines", MACHINES],
+                            "etcd is not installed", status=WRONG_COMMAND_LINE)
+
+    def test_a_machine_finds_itself_by_its_host_name_before_that_resolves(self):
+        [machine] = self.hosts_with_secrets(1)
+        files_before = snapshot(machine.top)
+
+        machine.launch("a", "--secret", "secret", "--machines", "STORE1.example.,10.9.0.2,10.9.0.3")
+
+        # It waits for the others, but not for itself, and writes nothing meanwhile.
         machine.await_output("waiting for 10.9.0.3:3000")
         self.assertNotIn("store1", machine.output())
         machine.stop()
-        self.assertEqual(snapshot(machine.top), before)
+        self.assertEqual(snapshot(machine.top), files_before)
 
-        # A machine with a store of its own does not join the listed ones.
+    def test_a_machine_with_its_own_store_does_not_join_the_listed_ones(self):
+        [machine] = self.hosts_with_secrets(1)
         machine.start("a", "--listen", "0.0.0.0", "--secret", "secret")
-        self.assertIn("needs --token to join it", machine.restart(*three))
+
+        banner = machine.restart("a", "--secret", "secret", "--machines", MACHINES)
+
+        self.assertIn("needs --token to join it", banner)

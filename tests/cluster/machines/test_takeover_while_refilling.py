@@ -21,8 +21,22 @@ from supervised import wipe
 from timing import racing, real_timeouts
 from waiting import wait_for
 
-# The volumes of the first two machines.
-LOST = ("10.9.0.1:3001", "10.9.0.2:3001")
+FIRST_VOLUME = "10.9.0.1:3001"
+SECOND_VOLUME = "10.9.0.2:3001"
+THIRD_VOLUME = "10.9.0.3:3001"
+LOST_VOLUMES = f"{FIRST_VOLUME},{SECOND_VOLUME}"
+
+
+def remove_replica(machine, key):
+    os.unlink(f"{machine / 'a/volume'}{file_path(key)}")
+
+
+def volume_states(machine):
+    return [volume["state"] for volume in machine.volumes()]
+
+
+def await_volumes_up(machine):
+    wait_for("all volumes are up", lambda: set(volume_states(machine)) == {"up"}, every=0.1, ignoring=OSError)
 
 
 class Refilling(FailoverTest):
@@ -42,90 +56,94 @@ class Refilling(FailoverTest):
         for key in keys:
             self.expect(machine.request("GET", key), 503)
 
-    def assert_recovers(self, machine, old):
+    def assert_recovers(self, machine, *, old_volume):
         """Copies the missing files from the old volume's directory, as the manual says."""
         report = machine.run_larder("verify", "--missing-files", "--settle", "1ms", exit_status=1).stdout
-        paths = [line for line in report.splitlines() if " " not in line]
-        (machine / "missing").write_text("\n".join(paths))
-        self.inside(machine, "rsync", "-aXu", "--files-from", machine / "missing", old, machine / "a/volume")
+        paths = [line for line in report.splitlines() if " " not in line]  # A path has no space.
+        path_list = machine / "missing"
+        path_list.write_text("\n".join(paths))
+        self.inside(machine, "rsync", "-aXu", "--files-from", path_list, old_volume, machine / "a/volume")
 
         machine.run_larder("scrub", "--wait")
         machine.run_larder("repair", "--wait")
-        machine.run_larder("verify", "--missing-files", "--settle", "1ms")
+        machine.run_larder("verify", "--missing-files", "--settle", "1ms", exit_status=0)
         self.assert_serves(machine)
 
     @real_timeouts
     def test_the_keys_are_flagged_but_not_copied_yet(self):
         first, second, third = self.start_cluster()
-        lacking = list(self.stored)[1:]
+        lacking = ["/photos/1", "/photos/2", "/photos/3", "/photos/4"]
 
         def is_flagged(key):
             response = third.request("GET", key + "?record")
             return response.status == 200 and json.loads(response.body).get("suspect")
 
+        def sweep_has_ended():
+            return all(map(is_flagged, lacking)) and status(third).get("sweep", {}).get("running") is False
+
         # The third machine is to be refilled, but the others die before any file is copied.
-        volume = third.parts()["a"]
-        os.kill(volume, signal.SIGSTOP)  # This holds up the refill.
+        volume_server = third.parts()["a"]
+        os.kill(volume_server, signal.SIGSTOP)  # This holds up the refill.
         try:
             for key in lacking:
-                os.unlink(f"{third / 'a/volume'}{file_path(key)}")
-            with racing():
-                first.run_larder("add-volume", "--replace", "10.9.0.3:3001")
-            wait_for("the sweep has ended",
-                     lambda: all(map(is_flagged, lacking))
-                     and status(third).get("sweep", {}).get("running") is False, every=0.1, ignoring=OSError)
+                remove_replica(third, key)
+            with racing():  # The harness must not wait for the refill.
+                first.run_larder("add-volume", "--replace", THIRD_VOLUME)
+            wait_for("the sweep has ended", sweep_has_ended, every=0.1, ignoring=OSError)
             for machine in first, second:
                 machine.stop(signal.SIGKILL)
         finally:
-            os.kill(volume, signal.SIGCONT)
+            os.kill(volume_server, signal.SIGCONT)
 
+        # It takes over, and keeps the keys that it lacks.
         third.stop()
         self.take_over(third)
-        self.assert_in_doubt(third, lacking, "--without", ",".join(LOST))
+        self.assert_in_doubt(third, lacking, "--without", LOST_VOLUMES)
 
-        # A returning volume is set aside only if it has seen a change that the survivor missed.
-        third.run_larder("remove-volume", "--lost", "--yes", LOST[1])
+        # The first machine returns. Its volume is set aside only if it has seen a change that the survivor
+        # missed, and its files must then be copied by hand. Either way, no object is lost.
+        third.run_larder("remove-volume", "--lost", "--yes", SECOND_VOLUME)
         first.start("a")
-        wait_for("all volumes are up", lambda: all(volume["state"] == "up" for volume in third.volumes()),
-                 every=0.1, ignoring=OSError)
-        for old in first.top.glob("a/volume.old-*"):
-            self.assert_recovers(third, old)
+        await_volumes_up(third)
+        for set_aside in first.top.glob("a/volume.old-*"):
+            self.assert_recovers(third, old_volume=set_aside)
         self.assert_serves(third)
 
     @real_timeouts
-    def test_the_keys_are_not_flagged_yet_and_the_others_are_given_up_first(self):
+    def test_a_takeover_with_an_empty_volume_keeps_all_keys_although_the_others_are_given_up(self):
         first, second, third = self.start_cluster()
         for machine in third, first, second:
             machine.stop(signal.SIGKILL)
         wipe(third / "a/volume")
 
+        # The other volumes are given up before the repair, and no key was flagged before the takeover.
         self.take_over(third, "--replace", "a")
-        wait_for("the empty volume is accepted",
-                 lambda: "up" in [volume["state"] for volume in third.volumes()], every=0.1, ignoring=OSError)
-        for volume in LOST:
-            third.run_larder("remove-volume", "--lost", "--yes", volume)
-        self.assert_in_doubt(third, self.stored)
-        self.assert_recovers(third, second / "a/volume")
+        wait_for("the empty volume is accepted", lambda: "up" in volume_states(third),
+                 every=0.1, ignoring=OSError)
+        third.run_larder("remove-volume", "--lost", "--yes", FIRST_VOLUME)
+        third.run_larder("remove-volume", "--lost", "--yes", SECOND_VOLUME)
+
+        self.assert_in_doubt(third, keys=self.stored)
+        self.assert_recovers(third, old_volume=second / "a/volume")
 
     @real_timeouts
-    def test_a_file_has_vanished_unnoticed(self):
+    def test_a_key_whose_file_has_vanished_is_dropped_but_its_other_replica_is_kept(self):
         first, second, third = self.start_cluster()
-        key = next(iter(self.stored))
+        key = "/photos/0"
         for machine in first, second, third:
             machine.stop(signal.SIGKILL)
-        os.unlink(f"{third / 'a/volume'}{file_path(key)}")
+        remove_replica(third, key)
 
         # The repair drops the key whose only available file is gone.
         self.take_over(third)
-        self.assertIn(f"{key}: dropped",
-                      third.run_larder("verify", "--repair", "--without", ",".join(LOST)).stderr)
+        repair = third.run_larder("verify", "--repair", "--without", LOST_VOLUMES)
+        self.assertIn(f"{key}: dropped", repair.stderr)
         self.expect(third.request("GET", key + "?record"), 404)  # Nothing is waiting to be erased.
 
         # Another machine returns with its replica, and the scrub does not remove that file.
-        third.run_larder("remove-volume", "--lost", "--yes", LOST[1])
+        third.run_larder("remove-volume", "--lost", "--yes", SECOND_VOLUME)
         first.start("a")
-        wait_for("all volumes are up", lambda: all(volume["state"] == "up" for volume in third.volumes()),
-                 every=0.1, ignoring=OSError)
+        await_volumes_up(third)
         third.run_larder("scrub", "--wait")
         self.expect(third.request("GET", key), 404)
         [kept] = first.top.glob("a/volume*" + file_path(key))

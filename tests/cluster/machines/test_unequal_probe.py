@@ -2,8 +2,7 @@
 
 The probe is /admin/ready?serving. It passes only when an orchestrator may wipe the next machine, and
 await_probe() waits for that. The machines run like the pods of the Helm chart. `self.pods` has those that
-launch() lists in --machines. install() sets that list and starts a store, and restart_with_empty_disks() restarts a machine
-with empty disks.
+launch() lists in --machines. install() sets that list and starts a store.
 
 holds() returns the keys of which a disk has a replica. `machine.more` has further options for a machine's
 master and volume servers.
@@ -11,6 +10,7 @@ master and volume servers.
 import time
 import unittest
 from concurrent.futures import ThreadPoolExecutor
+from functools import partial
 
 from coded_pods import files_on
 from coding import content
@@ -21,13 +21,22 @@ from timing import has_speed_limit, real_timeouts, speed_limit
 from waiting import wait_for
 
 FULL = ["--reserve=1000T"]  # With this option, a volume has no usable space.
-WARNING = 11  # The seconds after an upload for which the leader warns the other machines.
+WARNING_SECONDS = 11  # The leader warns the other machines for this long after an upload.
 KUBERNETES_LAG = 35  # The seconds after a probe has passed for which an evicted pod may still run.
 
 
 def count_confined(machine):
     """Returns the number of objects that the loss of one machine would destroy, or None without a status."""
     return status(machine).get("survives", {}).get("confined")
+
+
+def probe_says(machine, phrase):
+    _, text = probe(machine)
+    return phrase in text
+
+
+def is_ready_for_clients(machine):
+    return machine.request("GET", "/admin/ready").status == 200
 
 
 @real_timeouts
@@ -45,36 +54,38 @@ class UnequalProbe(OrchestratedTest):
     def new_unequal_pods(self, *options):
         """Returns a large machine with three disks, and two small ones with one disk each."""
         machines = self.new_pods(3)
-        for machine, names in zip(machines, ["abc", "a", "a"]):
-            machine.disk_names, machine.options = names, list(options)
+        for machine, disk_names in zip(machines, (["a", "b", "c"], ["a"], ["a"])):
+            machine.disk_names = disk_names
+            machine.options = list(options)
             # With erasure coding, these options replace the replicas with fragments at once.
             machine.more["master"] = ["--grace=0", "--erasure-pause=0"]
         return machines
 
-    def restart_with_volume_options(self, options, *machines):
+    def restart_each(self, machines, *, volume_options):
         for machine in machines:
-            machine.more["volume"] = options
+            machine.more["volume"] = volume_options
             self.restart(machine)
             machine.await_banner()
 
     def await_refusal(self, *machines):
         for machine in machines:
             wait_for(f"{machine.host} says what ends the wait",
-                     lambda machine=machine: "run 'larder repair --wait'" in probe(machine)[1], every=0.1)
+                     partial(probe_says, machine, "run 'larder repair --wait'"), every=0.1)
             self.assertFalse(passes(machine))
 
     @has_speed_limit
-    def test_all_replicas_are_on_the_large_machine(self):
+    def test_the_small_machines_fail_the_probe_while_all_replicas_are_on_the_large_one(self):
         large, *small = self.install(self.new_unequal_pods())
         self.await_cluster(*self.pods)
-        self.restart_with_volume_options(FULL, *small)
+        self.restart_each(small, volume_options=FULL)
         self.await_probe(*self.pods)
 
         # The uploads fit only on the large machine, so they wait until no eviction can be in progress.
         began = time.monotonic()
         stored = self.fill(large, objects(20))
         self.assertGreater(time.monotonic() - began, KUBERNETES_LAG)
-        self.assertEqual([machine.holds("a", stored) for machine in small], [set(), set()])
+        for machine in small:
+            self.assertEqual(machine.holds("a", stored), set())
 
         # The probe finds a key in the repair queue without reading all keys.
         wait_for("the objects are queued for repair", lambda: status(large)["repair"]["queue"] >= len(stored),
@@ -82,22 +93,23 @@ class UnequalProbe(OrchestratedTest):
         self.await_refusal(*small)
         self.await_probe(large)
         for machine in small:
-            wait_for("only the probe for orchestrators fails",
-                     lambda machine=machine: machine.request("GET", "/admin/ready").status == 200,
+            wait_for("only the probe for orchestrators fails", partial(is_ready_for_clients, machine),
                      every=0.1, ignoring=OSError)
+
+        # The status reports the risk, and advises another disk.
         wait_for("the status counts the objects", lambda: (count_confined(large) or 0) >= len(stored),
                  every=0.1, ignoring=OSError)
-        self.assertRegex(large.run_larder("status", exit_status=1).stdout,
-                         "all their replicas on one machine(?s:.*)add a disk")
+        report = large.run_larder("status", exit_status=1).stdout
+        self.assertRegex(report, "all their replicas on one machine(?s:.*)add a disk")
 
         # While the probes fail, uploads need not wait.
-        time.sleep(WARNING)
+        time.sleep(WARNING_SECONDS)
         began = time.monotonic()
         stored |= self.fill(large, {"/later": b"later"})
-        speed_limit("seconds for an upload while the probes are failing", time.monotonic() - began, 10)
+        speed_limit("seconds for an upload while the probes are failing", time.monotonic() - began, limit=10)
 
         # Once a small machine has space for the objects, the large one may be wiped.
-        self.restart_with_volume_options([], small[0])
+        self.restart_each([small[0]], volume_options=[])
         self.await_probe(*self.pods)
         self.assertEqual(small[0].holds("a", stored), set(stored))
         wait_for("the status counts no object", lambda: count_confined(large) == 0,
@@ -111,18 +123,19 @@ class UnequalProbe(OrchestratedTest):
         large, *small = self.install(self.new_unequal_pods())
         self.await_cluster(*self.pods)
         stored = self.fill(large, {"/kept": b"old"})
-        self.restart_with_volume_options(FULL, *small)
+        self.restart_each(small, volume_options=FULL)
         self.await_probe(*self.pods)
-        # The leader is then another machine, and outlives the upload.
-        self.restart_with_volume_options([], large)
+
+        # After this restart, the leader is a small machine, and so outlives the upload.
+        self.restart_each([large], volume_options=[])
         self.await_probe(*self.pods)
 
         # The overwrite could be stored only on the large machine, so it is not acknowledged.
         with ThreadPoolExecutor(1) as pool:
             upload = pool.submit(small[0].request, "PUT", "/kept", b"new")
             for machine in small:
-                wait_for(f"{machine.host} is warned",
-                         lambda machine=machine: "recent uploads" in probe(machine)[1], every=0.1)
+                wait_for(f"{machine.host} is warned", partial(probe_says, machine, "recent uploads"),
+                         every=0.1)
             self.assertTrue(passes(large))
             large.stop()
             self.assertEqual(upload.result().status, 503)
@@ -134,9 +147,11 @@ class UnequalProbe(OrchestratedTest):
         self.await_probe(*self.pods)
         self.assert_readable(large, stored)
 
-    def test_too_many_fragments_are_on_the_large_machine(self):
-        """The store had only the large machine when it converted the objects."""
-        large, *small = machines = self.new_unequal_pods("--erasure", "2+1")
+    def test_the_small_machines_fail_the_probe_while_all_fragments_are_on_the_large_one(self):
+        machines = self.new_unequal_pods("--erasure", "2+1")
+        large, *small = machines
+
+        # The store has only the large machine when it converts the objects.
         self.install([large])
         stored = self.fill(large, {f"/large/{number}": content(number) for number in range(2)})
 
@@ -157,7 +172,8 @@ class UnequalProbe(OrchestratedTest):
         self.await_refusal(*small)
         self.await_probe(large)
 
-        self.restart_with_volume_options([], *small)
+        # With space on the small machines, the fragments spread, and the large machine may be wiped.
+        self.restart_each(small, volume_options=[])
         self.await_probe(*machines)
         self.restart_with_empty_disks(large)
         self.await_probe(*machines)

@@ -8,7 +8,6 @@ is to tell the store that it will not return. await_sole() waits until its first
 machine, and reads them all back.
 """
 import contextlib
-import re
 import shutil
 import signal
 
@@ -44,21 +43,27 @@ class WipedMachines(FailoverTest):
 
         return wait_for(f"the status says '{text}'", output_if_complete, every=0.1)
 
-    def wipe_and_take_over(self, survivor, wiped, *options):
-        """Returns what the survivor's status said before the takeover."""
-        for machine in wiped:
+    def wipe_and_restart(self, *machines):
+        for machine in machines:
             machine.stop(signal.SIGKILL)
             wipe(machine / "a")
-        for machine in wiped:
+        for machine in machines:
             machine.launch(*COMMAND)
-        advice = self.await_piped_status(survivor, "2 volumes are foreign")
 
-        # A wiped machine may not take over, but the survivor may.
+    def await_harmless_advice(self, machine, outage):
+        """Waits until the piped status names the outage, and checks its advice."""
+        self.assertNotRegex(self.await_piped_status(machine, outage), HARMFUL_ADVICE)
+
+    def take_over(self, survivor, *options, wiped):
+        """Continues the store from the survivor, and waits until the wiped machines have rejoined."""
         survivor.stop()
+
+        # A wiped machine may not take over.
         wiped[0].stop()
-        self.assertIn("take over on a machine that has kept its data",
-                      wiped[0].run(*COMMAND, "--setup-only", "--sole-master", status=1))
+        refusal = wiped[0].run(*COMMAND, "--setup-only", "--sole-master", status=1)
+        self.assertIn("take over on a machine that has kept its data", refusal)
         wiped[0].launch(*COMMAND)
+
         survivor.run(*COMMAND, "--setup-only", "--sole-master", *options)
         with racing():  # The store cannot settle before it is reconciled.
             survivor.start(*COMMAND)
@@ -66,35 +71,43 @@ class WipedMachines(FailoverTest):
         for machine in wiped:
             machine.await_banner()
         self.await_cluster(survivor, *wiped)
-        return advice
 
     @real_timeouts
     def test_refilling_and_the_piped_advice(self):
         first, second, third = self.start_store()
-        advice = self.wipe_and_take_over(third, [first, second])
+
+        # Two machines are wiped.
+        self.wipe_and_restart(first, second)
+        self.await_harmless_advice(third, "2 volumes are foreign")
+
+        # After a takeover, they are refilled.
+        self.take_over(third, wiped=[first, second])
         third.run_larder("repair", "--wait")
         for machine in first, second:
-            self.await_replicas(machine, "a", self.stored)
+            self.await_replicas(machine, disks=["a"], keys=self.stored)
         self.assert_serves(first)
 
-        # The advice is also safe when one machine is down, and when the running ones have no index.
+        # The advice is also safe when one machine is down.
         third.stop(signal.SIGKILL)
-        advice += self.await_piped_status(first, "1 volume is down")
+        self.await_harmless_advice(first, "1 volume is down")
+
+        # It is also safe when the running machines have no index.
         for machine in first, second:
             machine.stop(signal.SIGKILL)
         for machine in second, third:
             shutil.rmtree(machine / "a/index")
             machine.launch(*COMMAND)
-        advice += self.await_piped_status(third, "has no index of the store yet")
-        self.assertEqual(re.findall(HARMFUL_ADVICE, advice), [], advice)
+        self.await_harmless_advice(third, "has no index of the store yet")
 
     @real_timeouts
-    def test_giving_up_both_after_they_have_received_objects(self):
-        *wiped, survivor = machines = self.start_store()
-        self.wipe_and_take_over(survivor, wiped, "--replicas", "1")
+    def test_giving_up_both_refilled_machines_loses_no_object(self):
+        machines = self.start_store()
+        *wiped, survivor = machines
+        self.wipe_and_restart(*wiped)
+        self.await_piped_status(survivor, "2 volumes are foreign")
+        self.take_over(survivor, "--replicas", "1", wiped=wiped)
 
-        # With --replicas 1, some objects move to the refilled machines, which are then given up. No object
-        # may be lost by that.
+        # With --replicas 1, some objects move to the refilled machines.
         def has_left_the_survivor(key):
             volumes = recorded_volumes(survivor, key)
             return volumes and not any(survivor.host in volume for volume in volumes)
@@ -102,11 +115,13 @@ class WipedMachines(FailoverTest):
         wait_for("the objects have moved", lambda: any(map(has_left_the_survivor, self.stored)),
                  every=0.1, ignoring=OSError)
 
+        # Both are then given up.
         with racing(), contextlib.ExitStack() as stack:
             for machine in machines:  # The supervisors are to see both removals at once.
                 machine.server.pause()
                 stack.callback(machine.server.resume)
             for name in "store1", "store2":
                 survivor.run_larder("remove-volume", "--lost", "--yes", name)
+
         self.await_sole(survivor, *wiped)
         self.assert_serves(survivor)
