@@ -95,8 +95,12 @@ class SameCommand(FailoverTest):
         self.give_etcd(third, 'case $1 in --version) echo "etcd Version: 3.5.0";; *) exit 1;; esac')
         third.launch(*COMMAND)
         first.home = first / "a"  # Its banner comes only after it has waited for the store to be ready.
-        wait_for("it has created the store", (first / "a/client.conf").exists)
-        first.read_settings()
+
+        def has_published_its_url():
+            first.read_settings()
+            return first.url
+
+        wait_for("it has created the store", has_published_its_url, ignoring=OSError)
         wait_for("its master responds", lambda: status(first), every=0.1, ignoring=OSError)
         volume_count = 2 * len(machines)
         wait_for("all volumes are up",
