@@ -110,7 +110,7 @@ class Setup(Site, ServerTest):
         # This key is in no bucket, so the copy cannot include it.
         self.fill(self.source, {"/greeting": b"hello"})
 
-        # The setup ignores a CA bundle that is meant for other programs, and explains what it has done.
+        # The setup works despite AWS_CA_BUNDLE, which breaks rclone 1.60, and explains what it has done.
         setup = self.run_at_site("AWS_CA_BUNDLE=/dev/null larder offsite setup ./copy --nightly --name usb")
         self.assertIn("lacks 1 object outside any bucket", setup.stdout)
         for part in "night for 30 days", "larder key export", "3 objects copied, 0 deleted", "offsite run":
