@@ -34,7 +34,7 @@ class Restore(Recovery):
 
         report = self.recover(backup)
 
-        self.assertRegex(report, "moved +2 ")
+        self.assertRegex(report, "moved +2 ")  # The decoded key and the reused key have other files now.
         self.assertEqual(labels_in_record(store, decoded), REPLICAS)
         self.expect(store.get("/deleted"), 404)
         self.is_intact()

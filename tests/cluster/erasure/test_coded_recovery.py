@@ -96,7 +96,7 @@ class Rebuild(Recovery):
         report = self.recover(backup)
 
         # Recovery chooses one form for each object.
-        self.assertRegex(report, "no manifest +2 ")
+        self.assertRegex(report, "no manifest +2 ")  # These are the two fragments of /bare.
         for key in undisturbed:
             wait_labels(store, key, CODED)
         for key, labels in expected_files.items():
