@@ -23,6 +23,7 @@ from waiting import wait_for
 
 AWS = (os.environ.get("XDG_CACHE_HOME") or os.path.expanduser("~/.cache")) + "/larder-tests/clients/bin/aws"
 OBJECTS = 9
+REPLICAS = 3
 
 
 @unittest.skipUnless(os.path.exists(AWS), "needs the aws command: run tools/deps.sh test")
@@ -41,88 +42,112 @@ class FlippedBitsTest(S3Test):
                "AWS_MAX_ATTEMPTS": "1"}
         run_command(AWS, "--endpoint-url", "http://" + self.s3.host, "s3", *args, env=env)
 
+    def flip_a_bit(self, path):
+        before = pathlib.Path(path).read_bytes()
+        damage(path, self.rng, "flip")
+        self.assertTrue(pathlib.Path(path).read_bytes() != before, f"{path} has not changed")
+
+    def files_on(self, volume, key_prefix):
+        return [path for path in files_of(self.cluster, key_prefix) if path.startswith(volume.dir + "/")]
+
     def store_with_flipped_bits(self):
-        """In each object, two of the three replicas are corrupt, or one of the fragments."""
+        """Stores the objects in the folder "old", and corrupts as many files of each as it can survive."""
+        # With TEST_CODED, an object has three fragments instead of three replicas, and needs two of them.
+        corrupt_files = 1 if os.environ.get("TEST_CODED") else 2
         for number, (name, data) in enumerate(self.objects.items()):
-            key = "%s/old/%s" % (self.bucket, name)
+            key = f"{self.bucket}/old/{name}"
             self.ok(self.s3.put(key, data))
             fragments.await_conversion(self.cluster)
-            for path in self.rng.sample(files_of(self.cluster, key),
-                                        1 if os.environ.get("TEST_CODED") else 2):
-                damage(path, self.rng, "flip")
+            for path in self.rng.sample(files_of(self.cluster, key), corrupt_files):
+                self.flip_a_bit(path)
+
             # The first half of the objects lose their block checksums.
             if number == OBJECTS // 2:
-                for folder in glob.glob(self.cluster.dir + "/volume*/*/.larder/checksums"):
+                checksum_folders = glob.glob(self.cluster.dir + "/volume*/*/.larder/checksums")
+                self.assertNotEqual(checksum_folders, [])
+                for folder in checksum_folders:
                     shutil.rmtree(folder)
 
+    def assert_corruption_was_found(self):
+        """Without this, a test would also pass if larder had never read a corrupt file."""
+        wait_for("a volume server has quarantined a corrupt file",
+                 lambda: glob.glob(self.cluster.dir + "/volume*/*/.larder/quarantine/*"))
+
+    def md5s_on_disks(self, folder):
+        """Returns the MD5 of each replica in a folder of the bucket. It reads the files without larder."""
+        md5s = []
+        for volume in self.cluster.volumes:
+            for path in self.files_on(volume, f"{self.bucket}/{folder}/"):
+                data = fragments.object_in(self.cluster, volume, os.path.relpath(path, volume.dir))
+                md5s.append(hashlib.md5(data).digest())
+        return sorted(md5s)
+
     def expect_intact_replicas(self, folder):
-        """Reads the files on the disks, without larder."""
-        expected = sorted(3 * [hashlib.md5(data).digest() for data in self.objects.values()])
+        expected = sorted(REPLICAS * [hashlib.md5(data).digest() for data in self.objects.values()])
         fragments.await_conversion(self.cluster)
 
-        def intact():
-            paths = files_of(self.cluster, "%s/%s/" % (self.bucket, folder))
-            try:
-                return expected == sorted(
-                    hashlib.md5(fragments.object_in(self.cluster, volume, path)).digest()
-                    for volume in self.cluster.volumes for path in self.cluster.files(volume)
-                    if os.path.join(volume.dir, path) in paths)
-            except FileNotFoundError:  # it has just been moved to the quarantine
-                return False
-        wait_for("every object has three intact replicas; seed %d" % self.seed, intact, every=0.5)
+        # A file disappears when it is moved to the quarantine.
+        wait_for(f"every object has three intact replicas; seed {self.seed}",
+                 lambda: self.md5s_on_disks(folder) == expected, every=0.5, ignoring=FileNotFoundError)
 
-    def record(self, what):
+    def add_report_row(self, what):
         """Adds a row to the suite's report, build/faults.md."""
-        table.add_row("a flipped bit under " + what, OBJECTS, OBJECTS, seed=self.seed)
+        table.add_row("a flipped bit under " + what, tried=OBJECTS, survived=OBJECTS, seed=self.seed)
 
     def test_ranged_reads(self):
         self.store_with_flipped_bits()
         self.aws("cp", "--recursive", "s3:/%s/old" % self.bucket, self.cluster.path("down"))
         for name, data in self.objects.items():
-            self.assertTrue(pathlib.Path(self.cluster.path("down", name)).read_bytes() == data, self.seed)
+            downloaded = pathlib.Path(self.cluster.path("down", name)).read_bytes()
+            self.assertTrue(downloaded == data, f"object {name} differs; seed {self.seed}")
+        self.assert_corruption_was_found()
 
         # The scrub finds the corrupt replicas that nobody has read.
         self.cluster.run_larder("scrub", "--wait")
         self.expect_intact_replicas("old")
-        self.record("aws s3 cp")
+        self.add_report_row("aws s3 cp")
 
-    def test_part_copies(self):
+    def test_part_copies_of_corrupt_objects_are_intact(self):
         self.store_with_flipped_bits()
         self.aws("mv", "--recursive", "s3:/%s/old" % self.bucket, "s3:/%s/new" % self.bucket)
+
+        self.assert_corruption_was_found()
         self.expect_intact_replicas("new")
-        self.record("aws s3 mv")
+        self.add_report_row("aws s3 mv")
 
     def test_joins(self):
         """Each part is corrupt on a different volume, so that only one volume can join them. With
         these sizes, no part is written in place."""
         for name, data in self.objects.items():
-            key, parts = "%s/joined/%s" % (self.bucket, name), [data[:5 * MIB + 1], data[5 * MIB + 1:]]
+            key = f"{self.bucket}/joined/{name}"
+            parts = [data[:5 * MIB + 1], data[5 * MIB + 1:]]
             upload = self.begin_multipart(key, parts)
-            paths = files_of(self.cluster, "/admin/s3/p" + self.bucket)
             for part, volume in zip(parts, self.rng.sample(self.cluster.volumes, 2)):
-                here = [p for p in paths if p.startswith(volume.dir + "/")]
-                path, = (p for p in here if os.path.getsize(p) == len(part))
-                damage(path, self.rng, "flip")
+                part_files = self.files_on(volume, "/admin/s3/p" + self.bucket)
+                [part_file] = [path for path in part_files if os.path.getsize(path) == len(part)]
+                self.flip_a_bit(part_file)
 
             self.ok(self.s3.complete(key, upload, parts))
             self.assert_object(key, data)
             self.wait_no_uploads(self.cluster)
 
         self.expect_intact_replicas("joined")
-        self.record("CompleteMultipartUpload")
+        self.add_report_row("CompleteMultipartUpload")
 
-    def test_joins_without_reading(self):
+    def test_a_scrub_repairs_what_a_join_has_inherited_without_reading(self):
         """Two replicas may inherit a corrupt block, from a shared file on ext4 or from a part on XFS."""
-        key, data = self.bucket + "/joined/0", self.objects["0"]
-        self.objects, parts = {"0": data}, [data[:5 * MIB], data[5 * MIB:]]
+        key = self.bucket + "/joined/0"
+        data = self.objects["0"]
+        self.objects = {"0": data}  # The final check expects only this object.
+        parts = [data[:5 * MIB], data[5 * MIB:]]
         upload = self.begin_multipart(key, parts)
         for volume in self.rng.sample(self.cluster.volumes, 2):
-            shared = glob.glob(volume.dir + "/*/.larder/parts/*/data")
-            own = [path for path in files_of(self.cluster, "/admin/s3/p")
-                   if path.startswith(volume.dir + "/")]
-            damage((shared or own)[0], self.rng, "flip")
+            shared_files = glob.glob(volume.dir + "/*/.larder/parts/*/data")
+            files_with_data = shared_files or self.files_on(volume, "/admin/s3/p")
+            self.flip_a_bit(files_with_data[0])
 
         self.ok(self.s3.complete(key, upload, parts))
+
         self.assert_object(key, data)
         self.wait_no_uploads(self.cluster)
         self.cluster.run_larder("scrub", "--wait")

@@ -3,9 +3,8 @@
 A follower sends a large upload straight to the volume servers, which keep it as a temporary file: the
 deposit. When the leader commits the upload, each volume server adopts its deposit as the object's file.
 
-`self.s3` is a client of the follower, and use() finds out again which master that is. put_all_but_last_byte() sends a PUT
-without its last byte, and finish() completes it. deposit_only() returns once the deposits are complete, and
-leaves the leader paused. `with self.counting(...)` checks how many uploads are adopted or discarded.
+use() sets `self.leader` and `self.follower`, and makes `self.s3` a client of the follower. deposit_only()
+uploads BODY, returns the open connection once the deposits are complete, and leaves the leader paused.
 """
 import json
 import os
@@ -27,11 +26,11 @@ OLD = b"the acknowledged object"
 class Kills(DepositTest):
     """Each kill comes either before any volume has adopted its deposit, or after two of three have."""
 
-    def begin(self, **options):
+    def start_store_with_old_object(self, **options):
         self.use(self.new_masters(**options))
-        self.prepare()
+        self.store_old_object()
 
-    def prepare(self):
+    def store_old_object(self):
         """Waits until the current follower deposits uploads, and stores the object OLD."""
         self.cluster.settle()
         self.use(self.cluster)
@@ -58,78 +57,112 @@ class Kills(DepositTest):
             wait_for("the disks are free", lambda: not any(map(has_active_owner, running)), every=0.1)
         self.cluster.end_lease(master)
 
-    def recovers(self, victim, *allowed):
-        """Starts the victim again. The key must then have one of the allowed objects, with three replicas."""
+    def assert_deposits_expire_without_a_master(self):
+        self.follower.stop()
+        self.leader.stop()
+        self.await_no_temporary_files(seconds=240)
+
+    def restart_and_expect(self, victim, one_of):
+        """Starts the victim again. The key must then have one of these objects, with three replicas."""
         victim.start()
         self.verify()
+
         body = self.ok(self.at_leader().get(self.object_key)).body
-        self.assertTrue(body in allowed, f"the object has {len(body)} bytes")
+        self.assertTrue(body in one_of, f"the object has {len(body)} bytes")
         self.assert_object(self.object_key, body)
         self.assertEqual(len(self.cluster.record(self.object_key)["volumes"]), 3)
 
-    def test_the_follower(self):
-        self.begin()
+    def test_a_follower_that_dies_during_the_commit_leaves_either_object(self):
+        self.start_store_with_old_object()
         self.adopt_partly()
+
         self.kill_master(self.follower)
         self.cluster.volumes[-1].resume()
-        self.recovers(self.follower, OLD, BODY)
 
-        self.prepare()
+        self.restart_and_expect(self.follower, one_of=[OLD, BODY])
+        self.assert_deposits_expire_without_a_master()
+
+    def test_a_follower_that_dies_before_the_commit_leaves_either_object(self):
+        self.start_store_with_old_object()
         self.deposit_only(self.object_key)
+
         self.kill_master(self.follower)
         self.leader.resume()
-        self.recovers(self.follower, OLD, BODY)
-        self.follower.stop()
-        self.leader.stop()
-        self.await_no_temporary_files(240)  # The volume servers need no master to let deposits expire.
 
-    def test_the_leader(self):
-        self.begin(masters=3)
-        began, connection = time.monotonic(), self.deposit_only(self.object_key)
+        self.restart_and_expect(self.follower, one_of=[OLD, BODY])
+        self.assert_deposits_expire_without_a_master()
+
+    def test_an_upload_survives_a_leader_that_dies_before_the_commit(self):
+        self.start_store_with_old_object(masters=3)
+        began = time.monotonic()
+        connection = self.deposit_only(self.object_key)
+
         self.kill_master(self.leader)
+
         response = connection.answer()
         if time.monotonic() - began < HOLD_SECONDS:  # The follower waits no longer for a new leader.
             self.ok(response)
-        self.recovers(self.leader, BODY, BODY if response.status == 200 else OLD)
+        if response.status == 200:
+            self.restart_and_expect(self.leader, one_of=[BODY])
+        else:
+            self.restart_and_expect(self.leader, one_of=[BODY, OLD])
+        self.await_no_temporary_files()
 
-        self.prepare()
+    def test_an_upload_fails_if_the_leader_dies_during_the_commit(self):
+        self.start_store_with_old_object(masters=3)
         connection = self.adopt_partly()
+
         self.kill_master(self.leader)
+
         self.expect(connection.answer(), 503)
         self.cluster.volumes[-1].resume()
-        self.recovers(self.leader, OLD)
+        self.restart_and_expect(self.leader, one_of=[OLD])
         self.await_no_temporary_files()
 
     def test_the_follower_becomes_the_leader_during_the_body(self):
-        self.begin()
+        self.start_store_with_old_object()
         with self.expecting_deposits(adopted=1):
             connection = self.put_all_but_last_byte(self.object_key, BODY)
             self.kill_master(self.leader)
             self.cluster.settle()
             self.ok(self.finish(connection))
-        self.recovers(self.leader, BODY)
+        self.restart_and_expect(self.leader, one_of=[BODY])
 
-    def test_a_volume_server(self):
-        self.use(self.new_masters())
+    def test_an_upload_survives_a_volume_server_that_dies_before_the_commit(self):
+        self.start_store_with_old_object()
         victim = self.cluster.volumes[-1]
-        for interrupt in lambda: self.deposit_only(self.object_key), self.adopt_partly:
-            self.prepare()
-            connection = interrupt()
-            victim.kill()
-            self.leader.resume()
-            self.ok(connection.answer())
-            self.recovers(victim, BODY)
-            self.await_no_temporary_files()
+        connection = self.deposit_only(self.object_key)
 
-    def test_too_many_volume_servers(self):
-        self.begin()
-        connection, (_, first, second) = self.deposit_only(self.object_key), self.cluster.volumes
-        first.kill()
-        second.kill()
+        victim.kill()
         self.leader.resume()
+
+        self.ok(connection.answer())
+        self.restart_and_expect(victim, one_of=[BODY])
+        self.await_no_temporary_files()
+
+    def test_an_upload_survives_a_volume_server_that_dies_during_the_commit(self):
+        self.start_store_with_old_object()
+        victim = self.cluster.volumes[-1]  # The commit waits for this volume.
+        connection = self.adopt_partly()
+
+        victim.kill()
+
+        self.ok(connection.answer())
+        self.restart_and_expect(victim, one_of=[BODY])
+        self.await_no_temporary_files()
+
+    def test_an_upload_fails_if_two_of_three_volume_servers_die(self):
+        self.start_store_with_old_object()
+        _, first_victim, second_victim = self.cluster.volumes
+        connection = self.deposit_only(self.object_key)
+
+        first_victim.kill()
+        second_victim.kill()
+        self.leader.resume()
+
         self.expect(connection.answer(), 503)
-        first.start()
-        self.recovers(second, OLD)
+        first_victim.start()
+        self.restart_and_expect(second_victim, one_of=[OLD])
         self.await_no_temporary_files()
 
 
@@ -142,11 +175,14 @@ class Delays(DepositTest):
             connection = self.put_all_but_last_byte(self.object_key, BODY)
             self.cluster.volumes[0].pause()
             connection.send(BODY[-1:])
-            self.assertFalse(connection.closed(55))  # Clients give up after a minute.
+            # The upload stays open for 55 seconds, which is just less than clients wait.
+            self.assertFalse(connection.closed(55))
+
             self.follower.pause()
             self.cluster.volumes[0].resume()
             self.patiently(lambda: self.at_leader().put(self.object_key, b"newer"), 200)
             self.follower.resume()
+
             self.expect(connection.answer(), 503)
         self.assert_object(self.object_key, b"newer")
 
@@ -166,48 +202,53 @@ class Delays(DepositTest):
 
 
 class Disks(DepositTest):
-    def begin(self, kind, **options):
+    def start_store_on_own_disks(self, kind, **options):
         self.disks = disks_for(self, kind)
         cluster = self.new_masters(volumes=2, start=False, **options)
         for server in cluster.volumes + cluster.masters:
-            server.argv[server.argv.index(server.dir)] = server.dir = self.disks.place(server.name)
+            directory = self.disks.place(server.name)
+            server.argv[server.argv.index(server.dir)] = directory
+            server.dir = directory
         start_together(cluster.volumes)
         cluster.start_master()
         self.use(cluster)
         self.await_deposits()
 
-    def lose_power(self, kind):
-        self.begin(kind)
+    def check_uploads_survive_power_loss(self, kind):
+        self.start_store_on_own_disks(kind)
         servers = self.cluster.volumes + self.cluster.masters
         for body in BODY, PART[:2 * MIB + 1]:  # Only the first goes through the page cache.
             self.await_deposits()
             with self.expecting_deposits(adopted=1):
                 self.ok(self.s3.put(self.object_key, body, {"x-amz-meta-a": "b"}))
+
             for server in servers:
                 server.asked = True  # Its end is not a crash.
             self.disks.power_off(servers, random.Random(means.seed()))
             for master in self.cluster.masters:
                 self.cluster.end_lease(master)
             start_together(servers)
+
             self.verify()
             self.assert_object(self.object_key, body, {"x-amz-meta-a": "b"})
             self.use(self.cluster)
 
     def test_power_loss_on_ext4(self):
-        self.lose_power("ext4")
+        self.check_uploads_survive_power_loss("ext4")
 
     def test_power_loss_on_xfs(self):
-        self.lose_power("xfs")
+        self.check_uploads_survive_power_loss("xfs")
 
     def test_a_deposit_fills_the_disk(self):
         reserve = 40 * MIB
-        self.begin("ext4", volume_options=[f"--reserve={reserve}"])
+        self.start_store_on_own_disks("ext4", volume_options=[f"--reserve={reserve}"])
         full = self.cluster.volumes[0]
         disk = os.statvfs(full.dir)
+        free_now = disk.f_bavail * disk.f_frsize
+        # A disk is full if less than 1/32 of the reserve is left beyond the reserve.
+        free_after_deposit = reserve + reserve // 64
         with open(os.path.dirname(full.dir) + "/filler", "wb") as filler:
-            # A disk is full if less than 1/32 of the reserve is left beyond the reserve.
-            os.posix_fallocate(filler.fileno(), 0,
-                               disk.f_bavail * disk.f_frsize - reserve - reserve // 64 - len(PART))
+            os.posix_fallocate(filler.fileno(), 0, free_now - free_after_deposit - len(PART))
 
         # The deposit that fills the disk is still adopted.
         connection = self.put_all_but_last_byte(self.object_key, PART)
@@ -218,5 +259,5 @@ class Disks(DepositTest):
         self.assert_object(self.object_key, PART)
 
         # The next upload is refused.
-        with self.expecting_deposits():
+        with self.expecting_deposits(adopted=0, discarded=0):
             self.expect(self.s3.put(self.bucket + "/more", PART), 507)

@@ -4,11 +4,11 @@ Each cut discards a random part of the disk's write cache. FAULTS_ROUNDS sets th
 
 A join combines the parts of a multipart upload into the object. On ext4, the parts are written to their
 places in one shared file, which becomes the object, and each part's own file is only a stub. The test sends
-the master's requests straight to a volume server. `self.allowed` has the statuses that a GET of each path may
-have, which are both 200 and 404 while a request is unanswered.
+the master's requests straight to a volume server.
 """
 import contextlib
 import http.client
+import itertools
 import os
 import random
 import shutil
@@ -24,30 +24,60 @@ from waiting import wait_for
 
 STEPS = "first part", "other parts", "join", "removal"
 
+# These are the states in which a file may be after a power cut.
+PRESENT = ("present",)
+ABSENT = ("absent",)
+PRESENT_OR_ABSENT = PRESENT + ABSENT  # The last request for the file has not succeeded.
+
+
+def part_path(upload_id, number):
+    return file_path(f"/admin/s3/p/bucket/name\1{upload_id:032}/{number:05}")
+
 
 class PartsPower(VolumeTest):
+    def setUp(self):
+        seed = means.seed()
+        print(f"FAULTS_SEED={seed}")
+        self.rng = random.Random(seed)
+        self.disks = disks_for(self, "ext4", slow=True)
+        self.directory = self.disks.place("volume", megabytes=128, flush_ms=4)
+
+    def plan_upload(self, upload_id, sizes):
+        """Chooses the paths and the data of the next upload, without sending anything."""
+        self.parts = {part_path(upload_id, number): content(self.rng.randrange(MIB), size)
+                      for number, size in enumerate(sizes, 1)}
+        self.joined = self.path("joined")
+        self.allowed = {}  # This has the allowed states of each path that a request has named.
+
     def requests_of(self, step):
         """Returns the methods and paths of the requests that the step sends at once."""
         puts = [("PUT", path) for path in self.parts]
-        return {"first part": puts[:1], "other parts": puts[1:], "join": [("POST", self.joined)],
-                "removal": [("DELETE", path) for path in self.parts]}[step]
+        requests = {
+            "first part": puts[:1],
+            "other parts": puts[1:],
+            "join": [("POST", self.joined)],
+            "removal": [("DELETE", path) for path in self.parts],
+        }
+        return requests[step]
 
     def send(self, method, path):
-        """Keeps the statuses that a GET of the path may have up to date."""
-        self.allowed[path] = (200, 404)
+        """Sends a request, and records the states in which a power cut may leave its file."""
+        self.allowed[path] = PRESENT_OR_ABSENT
         if method == "POST":
             response = self.join([(md5(data), part) for part, data in self.parts.items()], path)
+        elif method == "PUT":
+            response = self.request_as_master("PUT", path, body=self.parts[path])
         else:
-            response = self.request_as_master(method, path, body=self.parts[path] if method == "PUT" else None)
+            response = self.request_as_master(method, path)
 
         if response.status in (201, 204):
-            self.allowed[path] = (404,) if method == "DELETE" else (200,)
+            self.allowed[path] = ABSENT if method == "DELETE" else PRESENT
         return response
 
-    def cut_during(self, step, rng, flushes=6):
+    def cut_during(self, step, flushes=6):
         """The power fails in one of the next flushes, or right after the step's last response."""
         disk = self.disks.disks["volume"]
-        last_flush = disk.counts()["flushes"] + rng.randrange(flushes)
+        last_flush = disk.counts()["flushes"] + self.rng.randrange(flushes)
         with ThreadPoolExecutor() as pool:
             sent = [pool.submit(self.send, *request) for request in self.requests_of(step)]
 
@@ -59,7 +89,7 @@ class PartsPower(VolumeTest):
             disk.hold_next_flush()
             wait_for("the disk holds the flush", lambda: disk.is_holding() or is_over(), every=0.001)
             self.volume.pause(wait=False)
-            disk.cut(rng.choice((0, 50, 90)))  # This percentage of the unflushed blocks survives.
+            disk.cut(keep_percent=self.rng.choice((0, 50, 90)))
             self.volume.kill()
 
         for request in sent:
@@ -68,33 +98,33 @@ class PartsPower(VolumeTest):
         disk.mount_again()
 
     def restart_and_check(self):
-        """A file with a name must be intact, even if it has not been acknowledged."""
+        """Returns the paths that exist. Each such file must be intact, even if it was not acknowledged."""
         present = {path for path in self.allowed if os.path.exists(self.volume.dir + path)}
         self.volume.start(wait=False).wait_ready()
         for path, allowed in self.allowed.items():
-            self.assertIn(200 if path in present else 404, allowed, path)
+            self.assertIn("present" if path in present else "absent", allowed, path)
             if path in present:
                 self.expect_content(path, self.parts.get(path) or b"".join(self.parts.values()))
         return present
 
-    def run_upload(self, number, rng):
-        """Runs all steps of one upload, and cuts the power during the step that `number` selects."""
-        sizes = rng.choice(((SIZE, MIB + 1), (SIZE, SIZE, 9), (SIZE, SIZE, MIB + 1)))
-        self.parts = {file_path(f"/admin/s3/p/bucket/name\1{0:032}/{part:05}"):
-                      content(rng.randrange(MIB), size) for part, size in enumerate(sizes, 1)}
-        self.joined, self.allowed = self.path("joined"), {}
+    def run_upload(self, interrupted_step):
+        """Runs all steps of one upload, and cuts the power during one of them."""
+        sizes = self.rng.choice(((SIZE, MIB + 1), (SIZE, SIZE, 9), (SIZE, SIZE, MIB + 1)))
+        self.plan_upload(upload_id=0, sizes=sizes)
 
         for step in STEPS:
             requests = self.requests_of(step)
-            if step == STEPS[number % len(STEPS)]:
-                self.cut_during(step, rng)
-                print(number, step, "unanswered:", list(self.allowed.values()).count((200, 404)))
+            if step == interrupted_step:
+                self.cut_during(step)
+                print(step, "unanswered:", list(self.allowed.values()).count(PRESENT_OR_ABSENT))
                 present = self.restart_and_check()
                 # Only the requests that have not taken effect are repeated.
-                requests = [(method, path) for method, path in requests
-                            if (path in present) == (method == "DELETE")]
-            for request in requests:
-                self.expect(self.send(*request), 201, 204)
+                if step == "removal":
+                    requests = [(method, path) for method, path in requests if path in present]
+                else:
+                    requests = [(method, path) for method, path in requests if path not in present]
+            for method, path in requests:
+                self.expect(self.send(method, path), 201, 204)
 
         wait_for("the shared file is gone", lambda: not uploads_on(self.volume))
         self.expect_content(self.joined, b"".join(self.parts.values()))
@@ -110,40 +140,34 @@ class PartsPower(VolumeTest):
         self.expect(self.request_as_master("PUT", path, body=b"first"), 201)
         self.send_when_space_is_free("PUT", path)
 
-    def test_ext4(self):
-        seed = means.seed()
-        print(f"FAULTS_SEED={seed}")
-        rng = random.Random(seed)
-        self.disks = disks_for(self, "ext4", slow=True)
-        directory = self.disks.place("volume", megabytes=128, flush_ms=4)
-        self.volume = self.start_volume(self.new_cluster(volumes=1), directory)
-        used = shutil.disk_usage(directory).used
+    def test_a_cut_in_any_step_loses_neither_data_nor_space(self):
+        self.volume = self.start_volume(self.new_cluster(volumes=1), self.directory)
+        used_before = shutil.disk_usage(self.directory).used
+        cuts = int(os.environ.get("FAULTS_ROUNDS") or means.rounds(short=len(STEPS), full=200))
 
-        for number in range(int(os.environ.get("FAULTS_ROUNDS") or means.rounds(len(STEPS), 200))):
-            self.run_upload(number, rng)
-        wait_for("the space is free again", lambda: shutil.disk_usage(directory).used < used + MIB)
+        for step in itertools.islice(itertools.cycle(STEPS), cuts):
+            self.run_upload(interrupted_step=step)
 
-    def test_a_join_that_moves_its_parts(self):
+        wait_for("the space is free again",
+                 lambda: shutil.disk_usage(self.directory).used < used_before + MIB)
+
+    def test_parts_survive_a_cut_while_a_join_moves_them(self):
         """A part must survive while a stub replaces its file. Only a nearly full disk moves parts."""
-        seed = means.seed()
-        print(f"FAULTS_SEED={seed}")
-        rng = random.Random(seed)
-        self.disks = disks_for(self, "ext4", slow=True)
-        directory = self.disks.place("volume", megabytes=128, flush_ms=4)
-        disk = os.path.dirname(directory)
-        run_command("fallocate", "-l", str(shutil.disk_usage(disk).free - 34 * MIB), disk + "/filler")
+        # The four parts take 20 MiB, so a second copy of them does not fit into 34 MiB.
+        disk = os.path.dirname(self.directory)
+        run_command("fallocate", "-l", shutil.disk_usage(disk).free - 34 * MIB, disk + "/filler")
         run_command("sync", "-f", disk)
-        self.volume = self.start_volume(self.new_cluster(volumes=1), directory)
+        self.volume = self.start_volume(self.new_cluster(volumes=1), self.directory)
+        cuts = int(os.environ.get("FAULTS_ROUNDS") or means.rounds(short=2, full=100))
 
-        for number in range(int(os.environ.get("FAULTS_ROUNDS") or means.rounds(2, 100))):
-            self.parts = {file_path(f"/admin/s3/p/bucket/name\1{number:032}/{part:05}"):
-                          content(rng.randrange(MIB)) for part in range(1, 5)}
-            self.joined, self.allowed = self.path("joined"), {}
+        for upload_id in range(cuts):
+            self.plan_upload(upload_id, sizes=[SIZE] * 4)
             for path in self.parts:
                 self.store_as_ordinary_file(path)
 
-            self.cut_during("join", rng, flushes=12)
-            if self.joined not in self.restart_and_check():
+            self.cut_during("join", flushes=12)
+            present = self.restart_and_check()
+            if self.joined not in present:
                 self.send_when_space_is_free("POST", self.joined)
             self.expect_content(self.joined, b"".join(self.parts.values()))
 
