@@ -24,54 +24,48 @@ COMPARED_HEADERS = ("etag", "last-modified", "x-amz-meta-m", "x-amz-tagging-coun
 
 
 class CopiedDisks(RebuildTest):
-    def imitate_cp(self, store, volumes, later=0):
-        """Leaves the files as `cp -r` would, if it ran `later` seconds after they were written."""
+    def imitate_cp(self, store, volumes, seconds_later=0):
+        """Leaves the files as `cp -r` would, if it ran this long after they were written."""
         for volume in volumes:
             for name in store.files(volume):
                 path = os.path.join(volume.dir, name)
                 remove_attributes(path)
-                os.utime(path, (os.path.getmtime(path) + later,) * 2)
-
-    def restore_on_copied_disks(self, store, backup, status=0):
-        store.settle()
-        self.lose_index(store)
-        self.imitate_cp(store, store.volumes, later=60)
-        self.start_restored(store, backup)
-        return self.repair(store, status=status)
+                copied_at = os.path.getmtime(path) + seconds_later
+                os.utime(path, times=(copied_at, copied_at))
 
     def headers_of(self, key, **query):
         headers = self.patiently(lambda: self.s3.head(key, **query), 200).headers
-        return [headers.get(name) for name in COMPARED_HEADERS]
+        return {name: headers.get(name) for name in COMPARED_HEADERS}
 
-    def verify_remarks(self, store):
-        """Checks that all is well, and returns the lines before the verdict."""
+    def put_version(self, key, headers=None):
+        """Returns the new version's ID."""
+        return self.ok(self.s3.put(key, b"v", headers)).headers["x-amz-version-id"]
+
+    def assert_all_is_well(self, store):
+        """Checks the verdict of `larder verify`, and returns the remarks that precede it."""
         lines = store.run_larder("verify").stdout.splitlines()
         self.assertTrue(lines[-1].endswith("all is well"), lines)
         return lines[:-1]
 
-    def write_empty_internals(self):
-        """Writes a bucket marker, an upload marker, an empty sidecar and a delete marker.
-
-        larder stores each of these as an empty file. The sidecar records that an object's tags were removed.
-        """
+    def test_empty_internal_objects_survive_a_rebuild(self):
+        # larder stores each of these as an empty file: a bucket, an open multipart upload, the fact that an
+        # object's tags were removed, and a delete marker.
+        store = self.start_s3_store(volumes=1)
         bucket = self.plain_bucket("/plain")
         self.begin_multipart(bucket + "/open")
         self.ok(self.s3.put(bucket + "/untagged", b"v", METADATA))
         self.expect(self.s3.delete(bucket + "/untagged", tagging=""), 204)
         self.expect(self.s3.delete(self.bucket + "/marked"), 204)
-
-    def check_empty_internals(self, store):
-        self.verify_remarks(store)
-        self.assertEqual(texts(self.read_back("/plain", uploads=""), "Upload/Key"), ["open"])
-        self.assertEqual(self.tags("/plain/untagged"), [])
-
-    def test_empty_internal_objects_survive_a_rebuild(self):
-        store = self.start_s3_store(volumes=1)
-        self.write_empty_internals()
         store.settle()
+
         self.imitate_cp(store, store.volumes)
-        self.assertNotIn("corrupt", self.rebuild(store))
-        self.check_empty_internals(store)
+        report = self.rebuild(store)
+
+        self.assertNotIn("corrupt", report)
+        self.assert_all_is_well(store)
+        uploads = self.read_back(bucket, uploads="")
+        self.assertEqual(texts(uploads, "Upload/Key"), ["open"])
+        self.assertEqual(self.tags(bucket + "/untagged"), [])
 
     def test_an_empty_file_is_listed_but_not_served(self):
         """Without its attributes, an empty object cannot be distinguished from a truncated file."""
@@ -81,11 +75,17 @@ class CopiedDisks(RebuildTest):
         self.ok(self.s3.put(bucket + "/full", b"v"))
         store.settle()
         self.imitate_cp(store, store.volumes)
-        self.assertIn("/plain/empty", self.rebuild(store, status=1))
-        self.assertEqual(texts(self.ok(self.s3.get(bucket)), "Contents/Size"), ["0", "1"])
 
+        # The rebuild reports the empty file, and the listing has the sizes of both objects.
+        report = self.rebuild(store, status=1)
+        self.assertIn("/plain/empty", report)
+        listing = self.ok(self.s3.get(bucket))
+        self.assertEqual(texts(listing, "Contents/Size"), ["0", "1"])
+
+        # A repair neither removes the object nor makes it readable.
         self.repair(store, "--settle", "1ms", status=1)
-        self.assertEqual(texts(self.ok(self.s3.get(bucket, versions="")), "Version/Size"), ["0", "1"])
+        listing = self.ok(self.s3.get(bucket, versions=""))
+        self.assertEqual(texts(listing, "Version/Size"), ["0", "1"])
         self.expect(self.s3.get(bucket + "/empty"), 503)
 
     def test_a_move_keeps_the_attributes_that_have_returned(self):
@@ -107,42 +107,65 @@ class CopiedDisks(RebuildTest):
 
     def test_a_restore_keeps_the_metadata_in_the_backup(self):
         store = self.start_s3_store(volumes=1)
+
+        # A bucket without versioning has three objects.
         bucket = self.plain_bucket("/plain")
+        self.ok(self.s3.put(bucket + "/k", b"v", METADATA))
+        self.ok(self.s3.put(bucket + "/empty", b"", METADATA))
+        self.ok(self.s3.put(bucket + "/null", b"v", METADATA))
+
+        # The other bucket has a locked version that is current, and one below a newer version.
         locked = {**METADATA, MODE: "COMPLIANCE", UNTIL: LATE}
-        plain = [bucket + name for name in ("/k", "/empty", "/null")]
-        for key, value in zip(plain, (b"v", b"", b"v")):
-            self.ok(self.s3.put(key, value, METADATA))
-        hidden = self.put(locked)
-        two = self.bucket + "/two"
-        uncovered = self.ok(self.s3.put(two, b"v", locked)).headers["x-amz-version-id"]
-        removed = self.ok(self.s3.put(two, b"v")).headers["x-amz-version-id"]
-        versions = [(key, "null") for key in plain] + [(self.object_key, hidden), (two, uncovered)]
-        expected = [self.headers_of(key, versionId=version) for key, version in versions]
+        only_version = self.put(locked)
+        key_with_two_versions = self.bucket + "/two"
+        older_version = self.put_version(key_with_two_versions, locked)
+        newer_version = self.put_version(key_with_two_versions)
+
+        versions = {
+            bucket + "/k": "null",
+            bucket + "/empty": "null",
+            bucket + "/null": "null",
+            self.object_key: only_version,
+            key_with_two_versions: older_version,
+        }
+        headers_before = {key: self.headers_of(key, versionId=version) for key, version in versions.items()}
         store.settle()
         backup, _ = self.backup(store)
 
-        # After the backup, deletes change which version is current.
-        # Delete markers hide `hidden` and /null, and the removal of a version uncovers `uncovered`.
+        # After the backup, delete markers hide two of these versions, and a deletion makes another current.
         self.expect(self.s3.delete(self.object_key), 204)
-        self.expect(self.s3.delete(two, versionId=removed), 204)
+        self.expect(self.s3.delete(key_with_two_versions, versionId=newer_version), 204)
         self.ok(self.s3.put(bucket, versioning("Enabled"), versioning=""))
         self.expect(self.s3.delete(bucket + "/null"), 204)
+        store.settle()
+
+        # The backup is restored on copied disks.
+        self.lose_index(store)
+        self.imitate_cp(store, store.volumes, seconds_later=60)
+        self.start_restored(store, backup)
+        report = self.repair(store)
 
         # Every version gets its metadata and lock from the backup.
-        self.assertNotIn("corrupt", self.restore_on_copied_disks(store, backup))
-        self.assertEqual([self.headers_of(key, versionId=version) for key, version in versions], expected)
-        self.is_locked(hidden)
-        self.verify_remarks(store)
+        self.assertNotIn("corrupt", report)
+        for key, version in versions.items():
+            self.assertEqual(self.headers_of(key, versionId=version), headers_before[key], key)
+        self.is_locked(only_version)
+        self.assert_all_is_well(store)
 
     def test_verify_counts_the_replicas_without_attributes(self):
         store = self.start_s3_store(volumes=2, replicas=2)
         self.put()
         store.settle()
-        self.assertEqual(self.verify_remarks(store), [])
+        remarks = self.assert_all_is_well(store)
+        self.assertEqual(remarks, [])
 
         # `verify` counts the stripped replicas, and names the scrub that restores their attributes.
-        self.imitate_cp(store, store.volumes[:1])
-        line, = self.verify_remarks(store)
-        self.assertIn("from %d replicas; 'larder scrub --wait'" % len(store.files(store.volumes[0])), line)
+        copied_volume = store.volumes[0]
+        self.imitate_cp(store, [copied_volume])
+        (remark,) = self.assert_all_is_well(store)
+        count = len(store.files(copied_volume))
+        self.assertIn(f"from {count} replicas; 'larder scrub --wait'", remark)
+
         store.run_larder("scrub", "--wait")
-        self.assertEqual(self.verify_remarks(store), [])
+        remarks = self.assert_all_is_well(store)
+        self.assertEqual(remarks, [])

@@ -16,9 +16,11 @@ class FollowWithTls(ServerTest):
         self.backup = Host(self)
         self.store.larder("put", "photos/cat", "-", data="cat")
 
-        name, secret = reader = self.store.add_key("reader", "--permissions", "read")
+        # The backup machine reads the store with this access key, both in rclone and in `larder`.
+        reader = self.store.add_key("reader", "--permissions", "read")
+        access_key, secret_key = reader
         self.backup.define_remote("store", self.store.s3_as(reader))
-        self.backup.env |= {"LARDER_ACCESS_KEY": name, "LARDER_SECRET_KEY": secret}
+        self.backup.env |= {"LARDER_ACCESS_KEY": access_key, "LARDER_SECRET_KEY": secret_key}
 
     def follow(self, target, *options):
         self.backup.larder("follow", "--once", "-m", self.store.server.url, *options, "store:photos", target)
@@ -41,4 +43,6 @@ class FollowWithTls(ServerTest):
             with self.subTest(variable):
                 self.backup.env = environment | {variable: site.ca}
                 self.follow(f"site:copy/{variable}", "--tls-ca", self.store.ca)
-                self.assertEqual(site.s3.get(f"/copy/{variable}/cat").body, b"cat")
+
+                copied = site.s3.get(f"/copy/{variable}/cat")
+                self.assertEqual(copied.body, b"cat")

@@ -11,8 +11,8 @@ every way, and compares the responses with those before.
 - A new path is a function in paths.py, whose name you add to one of the tests below.
 - clients/machine_jobs/test_kinds_on_disks.py sends the same objects through the jobs of `larder disk`.
 """
-import collections
 import re
+from typing import NamedTuple
 
 import kinds
 import paths
@@ -21,7 +21,9 @@ from harness import build_release, quote
 from s3 import texts
 from shards import ShardsTest
 
-RELEASE_1_5, RELEASE_1_6 = "4fd1e56f", "dd3da6e7"  # A commit of each release.
+# A commit of each release.
+RELEASE_1_5 = "4fd1e56f"
+RELEASE_1_6 = "dd3da6e7"
 
 # These patterns match the names of facts, such as "get: etag".
 TIME = "last-?modified"
@@ -34,50 +36,76 @@ LOCK = "object-lock|^retention|^legal hold"
 ACL = "^acl"
 TAGS = "^tags|tagging-count"
 HEADERS = "content-(type|language|encoding|disposition)|cache-control|expires|-meta-"
+ANY_FACT = "."
 
-# The object does not arrive, and a GET has this status. The command may have to name the object.
-Absent = collections.namedtuple("Absent", "status is_named")
-LEFT_BEHIND, REFUSED = Absent(404, is_named=False), Absent(404, is_named=True)
+ALL_OBJECTS = "."  # This pattern matches every label.
+
+
+class Absent(NamedTuple):
+    """An object cannot be read after a path."""
+    status: int  # of a GET
+    is_named: bool  # The path's command must name the object in its output.
+
+
+class Difference(NamedTuple):
+    """What some paths are meant to do to some objects. A row has either `facts` or `absent`."""
+    paths: list
+    objects: str  # a pattern for the objects' labels
+    facts: list = []  # patterns for the facts that may change
+    absent: Absent = None
+
+
+LEFT_BEHIND = Absent(status=404, is_named=False)
+REFUSED = Absent(status=404, is_named=True)
 
 # These paths copy each object. The copy either ends up under the original key, or gets a new one.
-IN_PLACE = "mv_and_back rename_and_back undo_overwrite"
-NEW_NAME = "copy_object upload_part_copy cp off_site_and_back zip_and_upload"
-COPIES = f"{IN_PLACE} {NEW_NAME}"
+IN_PLACE = ["mv_and_back", "rename_and_back", "undo_overwrite"]
+NEW_NAME = ["copy_object", "upload_part_copy", "cp", "off_site_and_back", "zip_and_upload"]
+COPIES = IN_PLACE + NEW_NAME
 
-# The paths, a pattern for the objects' labels, and what differs. Each row must apply to each of its paths.
+# Each of a row's paths must really cause its difference, so that no row outlives its reason.
 DIFFERENCES = [
-    # A copy is a new object in one piece. Only S3 can copy an encrypted object.
-    (COPIES, ".", [TIME, VERSION]),
-    (COPIES, "part", [PARTS]),
-    (f"{COPIES} larder_import undo_unlink", "public", [ACL]),
-    (f"{IN_PLACE} copy_object cp off_site_and_back zip_and_upload", "lock", [LOCK]),
-    (f"{NEW_NAME} larder_import", "version$|unfinished", LEFT_BEHIND),
-    ("cp larder_import", "encrypted (?!.*version$|unfinished)", REFUSED),
-    ("copy_object", "encrypted", [ETAG]),
-    ("undo_unlink", ".", [TIME]),
+    # A copy is a new object in one piece, without its source's ACL or lock.
+    Difference(COPIES, objects=ALL_OBJECTS, facts=[TIME, VERSION]),
+    Difference(COPIES, objects="part", facts=[PARTS]),
+    Difference([*COPIES, "larder_import", "undo_unlink"], objects="public", facts=[ACL]),
+    Difference([*IN_PLACE, "copy_object", "cp", "off_site_and_back", "zip_and_upload"],
+               objects="lock", facts=[LOCK]),
+    Difference(["undo_unlink"], objects=ALL_OBJECTS, facts=[TIME]),
+
+    # Older versions and unfinished uploads are not copied.
+    Difference([*NEW_NAME, "larder_import"], objects="version$|unfinished", absent=LEFT_BEHIND),
+
+    # Only S3 can copy an encrypted object.
+    Difference(["cp", "larder_import"], objects="encrypted (?!.*version$|unfinished)", absent=REFUSED),
+    Difference(["copy_object"], objects="encrypted", facts=[ETAG]),
 
     # An import keeps times, ETags and the sizes of parts. S3 lists parts only with their checksums.
-    ("larder_import", ".", [VERSION_ID, "^destroy", CHECKSUM]),
-    ("larder_import", "part", ["^complete again", "^attributes: ObjectParts"]),
+    Difference(["larder_import"], objects=ALL_OBJECTS, facts=[VERSION_ID, "^destroy", CHECKSUM]),
+    Difference(["larder_import"], objects="part", facts=["^complete again", "^attributes: ObjectParts"]),
 
     # See larder-offsite(7), 'What is not copied'. rclone adds the attributes of its files as metadata.
-    ("off_site_and_back", ".", [TAGS, CHECKSUM, "expires|-meta-([abm]time|mode|[ug]id)"]),
-    ("off_site_and_back", "folder", LEFT_BEHIND),
+    Difference(["off_site_and_back"], objects=ALL_OBJECTS,
+               facts=[TAGS, CHECKSUM, "expires|-meta-([abm]time|mode|[ug]id)"]),
+    Difference(["off_site_and_back"], objects="folder", absent=LEFT_BEHIND),
 
     # UploadPartCopy copies only bytes.
-    ("upload_part_copy", ".", [HEADERS, TAGS, LOCK, PARTS]),
+    Difference(["upload_part_copy"], objects=ALL_OBJECTS, facts=[HEADERS, TAGS, LOCK, PARTS]),
 
     # An archive has only names and bytes.
-    ("zip_and_upload", ".", [HEADERS, TAGS, CHECKSUM]),
-    ("zip_and_upload", "encrypted (?!folder)", LEFT_BEHIND),
-    ("zip_and_upload", "encrypted folder", [ETAG]),
+    Difference(["zip_and_upload"], objects=ALL_OBJECTS, facts=[HEADERS, TAGS, CHECKSUM]),
+    Difference(["zip_and_upload"], objects="encrypted (?!folder)", absent=LEFT_BEHIND),
+    Difference(["zip_and_upload"], objects="encrypted folder", facts=[ETAG]),
 
     # See larder-edge-cases(7). Later changes to tags and locks survive, and no version becomes deletable.
-    ("rebuild_without_attributes", "plain", [TIME, HEADERS, PARTS]),
-    ("rebuild_without_attributes", "plain (?!changed|removed)", [TAGS, LOCK, ACL]),
-    ("rebuild_without_attributes", "plain empty|coded", Absent(503, is_named=True)),
-    ("rebuild_without_attributes", "encrypted unfinished", Absent(400, is_named=False)),
-    ("rebuild_without_attributes", "encrypted (?!coded|unfinished)", Absent(500, is_named=False)),
+    Difference(["rebuild_without_attributes"], objects="plain", facts=[TIME, HEADERS, PARTS]),
+    Difference(["rebuild_without_attributes"], objects="plain (?!changed|removed)", facts=[TAGS, LOCK, ACL]),
+    Difference(["rebuild_without_attributes"], objects="plain empty|coded",
+               absent=Absent(status=503, is_named=True)),
+    Difference(["rebuild_without_attributes"], objects="encrypted unfinished",
+               absent=Absent(status=400, is_named=False)),
+    Difference(["rebuild_without_attributes"], objects="encrypted (?!coded|unfinished)",
+               absent=Absent(status=500, is_named=False)),
 ]
 
 
@@ -87,43 +115,53 @@ class Journey(ShardsTest):
     STORE = paths.Store
 
     def travel(self, *path_names, release=None):
-        """Fills a new store, takes the paths one after the other, and returns the store."""
-        # The earlier releases keep no times; see test_import_times.py.
-        chosen = [kind for kind in self.KINDS if not (release and kind.is_imported)]
-        store = self.STORE(self, kinds.samples_of(chosen), release)
+        """Fills a new store, and takes these paths of paths.py one after the other. Checks the objects after
+        each path, and returns the store. With `release`, the store starts with those programs."""
+        chosen_kinds = self.KINDS
+        if release:
+            # The earlier releases keep no times; see test_import_times.py.
+            chosen_kinds = [kind for kind in self.KINDS if not kind.is_imported]
+        store = self.STORE(self, kinds.samples_of(chosen_kinds), release)
         before = store.observe()
-        self.assert_none(kinds.broken_promises(store.samples, before), "the upload")
+        self.assert_no_changes(kinds.broken_promises(store.samples, before), "the upload")
 
         for name in path_names:
-            store.output = store.suffix = ""
-            getattr(paths, name)(store)
+            store.output = ""
+            store.suffix = ""
+            take_path = getattr(paths, name)
+            take_path(store)
+
             after = store.observe()
-            self.compare(name, before, after, store.output)
-            if not store.suffix:  # After a copy, the next path takes the originals again.
+            self.assert_only_intended_changes(name, before, after, store.output)
+
+            # After a copy to other buckets, the next path takes the originals again.
+            has_copied_to_other_buckets = store.suffix != ""
+            if not has_copied_to_other_buckets:
                 before = after
         return store
 
-    def compare(self, path_name, before, after, output):
+    def assert_only_intended_changes(self, path_name, before, after, output):
         """Checks that the path has caused its differences in DIFFERENCES, and no others."""
         changes = kinds.changes(before, after)
         unintended = dict(changes)
-        for path_names, objects, difference in DIFFERENCES:
-            if path_name not in path_names.split():
+        for row in DIFFERENCES:
+            if path_name not in row.paths:
                 continue
 
-            labels = [label for label in before if re.search(objects, label)]
-            if isinstance(difference, Absent):
+            labels = [label for label in before if re.search(row.objects, label)]
+            facts = row.facts
+            if row.absent:
                 for label in labels:
-                    self.assert_absent(label, after[label], difference, output)
-                difference = ["."]
+                    self.assert_absent(label, after[label], row.absent, output)
+                facts = [ANY_FACT]
 
-            pattern = re.compile("|".join(difference), re.IGNORECASE)
+            pattern = re.compile("|".join(facts), re.IGNORECASE)
             intended = [(label, fact) for label, fact in changes if label in labels and pattern.search(fact)]
-            # Times have whole seconds, so they need not differ on a fast machine.
-            self.assertTrue(intended or TIME in difference, f"{path_name} no longer changes '{objects}'")
+            if TIME not in facts:  # Times have whole seconds, so they need not differ on a fast machine.
+                self.assertTrue(intended, f"{path_name} no longer changes '{row.objects}'")
             for change in intended:
                 unintended.pop(change, None)
-        self.assert_none(unintended, path_name)
+        self.assert_no_changes(unintended, path_name)
 
     def assert_absent(self, label, facts, absence, output):
         self.assertEqual(facts["get: status"], absence.status, label)
@@ -132,7 +170,7 @@ class Journey(ShardsTest):
         if absence.is_named:
             self.assertIn(quote(label), output)
 
-    def assert_none(self, changes, path_name):
+    def assert_no_changes(self, changes, path_name):
         if changes:
             self.fail(f"After {path_name}, {kinds.summary(changes)}")
 
@@ -152,7 +190,7 @@ class Quick(Journey):
 
     KINDS = kinds.SMALL_KINDS
 
-    def test_new_volumes_and_a_new_index(self):
+    def test_objects_survive_new_volumes_and_a_new_index(self):
         store = self.travel("restore_early_backup", "move_and_rebuild")
         self.assert_healthy(store)
         buckets = ["/" + name for name in texts(store.s3.get("/"), "Buckets/Bucket/Name")]
@@ -172,47 +210,53 @@ class PendingMd5(Journey):
     KINDS = kinds.JOINED_KINDS
     STORE = paths.PendingStore
 
-    def test_all_replicas_are_corrupt(self):
-        self.assert_healthy(self.travel("corrupt_all_replicas", "repair_reported", "rebuild"))
+    def test_objects_survive_the_corruption_of_all_replicas_in_different_blocks(self):
+        store = self.travel("corrupt_all_replicas", "repair_reported", "rebuild")
+        self.assert_healthy(store)
 
 
 class Full(Journey):
-    def test_replicas(self):
-        self.assert_healthy(self.travel("restore_early_backup", "repair", "restore", "move_and_rebuild"))
+    def test_replicas_survive_repairs_restores_and_moves(self):
+        store = self.travel("restore_early_backup", "repair", "restore", "move_and_rebuild")
+        self.assert_healthy(store)
 
-    def test_fragments(self):
+    def test_fragments_survive_restores_moves_and_a_conversion_back(self):
         store = self.travel("encode", "restore", "restore_early_backup", "move_and_rebuild", "decode")
         self.assert_healthy(store)
 
-    def test_shards_and_an_import(self):
+    def test_objects_survive_moves_between_shards_and_an_import(self):
         self.travel("shard_joins", "copy_object", "first_shard_leaves", "larder_import")
 
     def test_an_upgrade(self):
-        self.assert_healthy(self.travel("upgrade", "rebuild", release=build_release(RELEASE_1_5)))
+        """Objects that release 1.5 has stored survive the upgrade and a rebuild."""
+        store = self.travel("upgrade", "rebuild", release=build_release(RELEASE_1_5))
+        self.assert_healthy(store)
 
-    def test_an_upgrade_from_1_6_0(self):
-        self.assert_healthy(self.travel("upgrade", "rebuild", release=build_release(RELEASE_1_6)))
+    def test_objects_of_release_1_6_survive_the_upgrade_and_a_rebuild(self):
+        store = self.travel("upgrade", "rebuild", release=build_release(RELEASE_1_6))
+        self.assert_healthy(store)
 
-    def test_lost_attributes(self):
+    def test_a_rebuild_saves_what_it_can_from_disks_without_attributes(self):
         self.travel("rebuild_with_one_bare_disk", "rebuild_without_attributes")
 
-    def test_old_disks(self):
-        self.assert_healthy(self.travel("recover", "recover_unknown", "rebuild"))
+    def test_objects_return_from_old_disks(self):
+        store = self.travel("recover", "recover_unknown", "rebuild")
+        self.assert_healthy(store)
 
-    def test_the_second_site(self):
+    def test_objects_return_from_a_second_site(self):
         self.travel("off_site_and_back", "rebuild")
 
-    def test_cp_and_mv(self):
+    def test_objects_survive_cp_and_mv(self):
         self.travel("cp", "mv_and_back")
 
-    def test_rename_in_the_console(self):
+    def test_objects_survive_a_rename_in_the_console(self):
         self.travel("rename_and_back")
 
-    def test_upload_part_copy(self):
+    def test_upload_part_copy_keeps_the_content(self):
         self.travel("upload_part_copy")
 
-    def test_unlink_and_zip(self):
+    def test_objects_survive_an_undone_unlink_and_a_zip_archive(self):
         self.travel("undo_unlink", "rebuild", "zip_and_upload")
 
-    def test_undo(self):
+    def test_undo_brings_back_deleted_and_overwritten_objects(self):
         self.travel("undo_delete", "undo_overwrite")

@@ -30,10 +30,19 @@ OPTIONS = ["--client-keys", "--overwrite", LIMIT, "--sync=none", "--grace=0s", *
 
 
 class Store:
-    """Three volumes with two replicas. `output` collects what the commands have told the operator."""
+    """Three volumes with two replicas.
+
+    samples       the objects, a plain and an encrypted one of each kind (see kinds.py)
+    output        what the commands have told the operator
+    suffix        what a path has appended to the buckets' names for its copies, or ""
+    early_backup  a backup with only an outdated version of the first sample
+    backup        a backup with all samples
+    """
 
     def __init__(self, test, samples, release=None):
-        self.test, self.samples, self.output = test, samples, ""
+        self.test = test
+        self.samples = samples
+        self.output = ""
         self.start_empty(release)
         kinds.create_buckets(self.s3)
         succeeded(self.s3.put(samples[0].key, b"will be replaced", {"x-amz-meta-colour": "outdated"}))
@@ -51,10 +60,14 @@ class Store:
         """Continues with a new cluster. Any earlier cluster keeps running."""
         options = with_endpoint(*OPTIONS, CODE, replicas=2, subvolumes=1, volume_options=["--sync=none"])
         self.cluster = self.test.new_store(**options, start=False)
-        self.s3, self.suffix = endpoint_of(self.cluster.master), ""
-        for server in self.cluster.servers() if release else ():
-            # Release 1.5.0 counts the overhead of encryption towards the limit.
-            server.argv = from_release(release, [word for word in server.argv if word != LIMIT])
+        self.s3 = endpoint_of(self.cluster.master)
+        self.suffix = ""
+
+        if release:
+            for server in self.cluster.servers():
+                # Release 1.5.0 counts the overhead of encryption towards the limit.
+                argv_without_limit = [word for word in server.argv if word != LIMIT]
+                server.argv = from_release(release, argv_without_limit)
         self.start()
 
     def start(self):
@@ -81,18 +94,25 @@ class Store:
         return output
 
     def observe(self):
+        """Reads each sample, or its copy, in every way. Returns the facts of each label."""
         return kinds.observe(self.s3, self.samples, self.suffix)
 
     def current_samples(self):
+        """Returns the samples that are neither older versions nor unfinished uploads."""
         return [sample for sample in self.samples if sample.kind.is_finished and not sample.query]
 
     def files(self, volume):
         return [os.path.join(volume.dir, name) for name in self.cluster.files(volume)]
 
     def coded_kinds(self):
-        files = [coding.parse_path(name) for names in self.cluster.all_files().values() for name in names]
-        keys = {key.decode() for key, label in files if label != "replica"}
-        return {sample.kind.name for sample in self.samples if sample.key in keys}
+        """Returns the names of the kinds that have fragments on the volumes."""
+        coded_keys = set()
+        for names in self.cluster.all_files().values():
+            for name in names:
+                key, file_type = coding.parse_path(name)
+                if file_type != "replica":
+                    coded_keys.add(key.decode())
+        return {sample.kind.name for sample in self.samples if sample.key in coded_keys}
 
     def back_up(self, name):
         path = self.cluster.path(name + ".backup")
@@ -118,7 +138,9 @@ class PendingStore(Store):
     """A store in which an open upload keeps the MD5s pending, until repair_reported() ends it."""
 
     def __init__(self, test, samples, release=None):
-        self.test, self.samples, self.output = test, samples, ""
+        self.test = test
+        self.samples = samples
+        self.output = ""
         self.start_empty(release)
         self.restart_master()  # With a code, the MD5s would not wait.
         kinds.create_buckets(self.s3)
@@ -146,6 +168,7 @@ def corrupt_all_replicas(store):
 
 
 def repair_reported(store):
+    """Ends the open upload of a PendingStore, and repairs what corrupt_all_replicas() has done."""
     store.open_upload.close()
     store.larder("verify", "--deep", "--repair", "--settle=1ms")
     store.cluster.settle()
@@ -155,8 +178,9 @@ def repair(store):
     """Each volume in turn loses half of its files, and has the others corrupted."""
     for volume in store.cluster.volumes:
         for number, path in enumerate(store.files(volume)):
-            if number % 2 and os.path.getsize(path):
-                flip_in_file(path, 0)
+            # An empty file has no byte to corrupt, so it is always removed.
+            if number % 2 == 1 and os.path.getsize(path) > 0:
+                flip_in_file(path, 0)  # the first byte
             else:
                 os.remove(path)
         store.larder("verify", "--deep", "--repair", "--settle=1ms")
@@ -170,6 +194,7 @@ def give_up(store, volume):
 
 
 def lost_volume(store):
+    """A new volume replaces the first, and gets its replicas from the others."""
     store.add_volume()
     give_up(store, store.cluster.volumes[0])
     store.larder("repair", "--wait")
@@ -190,6 +215,7 @@ def rebalance_and_drain(store):
 
 
 def encode(store):
+    """Converts the replicas to fragments, as far as that is possible."""
     store.restart_master(CODE, "--erasure-above=64")
     store.larder("rebalance")
     store.cluster.settle()
@@ -200,6 +226,7 @@ def encode(store):
 
 
 def decode(store):
+    """Converts all fragments to replicas."""
     store.restart_master("--erasure=off")
     store.larder("rebalance")
     store.cluster.settle()
@@ -218,7 +245,8 @@ def first_shard_leaves(store):
     cluster.remove(cluster.master)
     cluster.master.stop()
     cluster.master = cluster.joined.pop()
-    cluster.url, store.s3 = cluster.master.url, endpoint_of(cluster.master)
+    cluster.url = cluster.master.url
+    store.s3 = endpoint_of(cluster.master)
 
 
 def upgrade(store):
@@ -267,6 +295,7 @@ def rebuild_without_attributes(store):
 
 
 def start_restored(store, backup):
+    """Replaces the index with the backup, and checks that the master refuses writes until a repair."""
     store.lose_index()
     store.larder("restore", backup, "--db", store.cluster.path("index"))
     store.cluster.start_master(ready=False)
@@ -300,13 +329,16 @@ def replace_all_volumes(store):
 
 
 def recover_and_erase(store, directories, *options):
-    store.test.assertIn("You may erase", store.larder("recover", *options, *directories))
+    output = store.larder("recover", *options, *directories)
+    store.test.assertIn("You may erase", output)
     for directory in directories:
         shutil.rmtree(directory)
 
 
 def recover(store):
-    recover_and_erase(store, replace_all_volumes(store))
+    """All volumes are given up, and `larder recover` brings the objects back from their disks."""
+    directories = replace_all_volumes(store)
+    recover_and_erase(store, directories)
 
 
 def recover_unknown(store):
@@ -332,6 +364,7 @@ def run_with_rclone(store, *argv):
 
 
 def off_site_and_back(store):
+    """`larder follow` copies the objects to a directory, and rclone copies them into a new store."""
     site = store.cluster.path("second site")
     run_with_rclone(store, BIN + "/larder", "follow", "--once", "--master", store.cluster.url, "store:", site)
 
@@ -341,6 +374,7 @@ def off_site_and_back(store):
 
 
 def larder_import(store):
+    """A new store imports the objects. The command fails, because it refuses the encrypted ones."""
     source = "http://" + store.s3.host
     store.start_empty()
     with mock.patch.dict(os.environ, AWS_ACCESS_KEY_ID="any", AWS_SECRET_ACCESS_KEY="any"):
@@ -349,11 +383,17 @@ def larder_import(store):
 
 # --- To another name ---
 
+def client_keys_for_copy(sample):
+    """Returns the SSE-C headers for the source and the destination, if the sample is encrypted."""
+    if not sample.client_key:
+        return {}
+    return sse_c_headers() | sse_c_headers(source=True)
+
+
 def copy_object(store):
     store.create_other_buckets("-copied")
     for sample in store.current_samples():
-        client_keys = sse_c_headers() | sse_c_headers(source=True) if sample.client_key else {}
-        succeeded(store.s3.copy(sample.key, sample.key_in(store.suffix), client_keys))
+        succeeded(store.s3.copy(sample.key, sample.key_in(store.suffix), client_keys_for_copy(sample)))
 
 
 def upload_part_copy(store):
@@ -361,10 +401,12 @@ def upload_part_copy(store):
     store.create_other_buckets("-parts")
     for sample in store.current_samples():
         key = sample.key_in(store.suffix)
-        upload = text(succeeded(store.s3.post(key, None, sample.client_key, uploads="")), "UploadId")
-        headers = sse_c_headers() | sse_c_headers(source=True) if sample.client_key else {}
+        creation = succeeded(store.s3.post(key, fields=sample.client_key, uploads=""))
+        upload = text(creation, "UploadId")
+        headers = client_keys_for_copy(sample)
 
-        listed, start = "", 0
+        listed = ""
+        start = 0
         for number, size in enumerate(sample.kind.sizes, 1):
             if len(sample.kind.sizes) > 1:
                 headers["x-amz-copy-source-range"] = f"bytes={start}-{start + size - 1}"
@@ -377,6 +419,7 @@ def upload_part_copy(store):
 
 
 def cp(store):
+    """The command fails, because it refuses the encrypted objects."""
     store.create_other_buckets("-cp")
     for bucket in BUCKETS:
         store.larder("cp", "-r", bucket + "/", bucket + "-cp/", exit_status=1)
@@ -395,7 +438,12 @@ def rename_and_back(store):
         user = User(console)
         for sample in store.current_samples():
             parent, _, name = sample.key.removesuffix("/").rpartition("/")
-            field, slash = ("prefix", "/") if sample.key.endswith("/") else ("key", "")
+            if sample.key.endswith("/"):
+                field = "prefix"
+                temporary_key = f"{parent}/away/"
+            else:
+                field = "key"
+                temporary_key = f"{parent}/away"
 
             response = user.post("/rename", name="away", **{field: sample.key})
             if sample.client_key:
@@ -403,7 +451,8 @@ def rename_and_back(store):
                 continue
 
             store.test.expect(response, 303)
-            store.test.expect(user.post("/rename", name=name, **{field: f"{parent}/away{slash}"}), 303)
+            response = user.post("/rename", name=name, **{field: temporary_key})
+            store.test.expect(response, 303)
 
     # Remove the history of the temporary names.
     for bucket in BUCKETS:
@@ -424,10 +473,13 @@ def zip_and_upload(store):
                 succeeded(store.s3.delete(sample.key))
 
         for bucket in BUCKETS:
-            archive = zipfile.ZipFile(io.BytesIO(succeeded(console.get(f"/zip?prefix={bucket}/")).body))
+            download = succeeded(console.get(f"/zip?prefix={bucket}/"))
+            archive = zipfile.ZipFile(io.BytesIO(download.body))
             for name in archive.namelist():
                 client_key = sse_c_headers() if "/encrypted folder" in name else {}
-                succeeded(store.s3.put("/" + name.replace("/", "-zip/", 1), archive.read(name), client_key))
+                bucket_name, _, object_name = name.partition("/")
+                key = f"/{bucket_name}{store.suffix}/{object_name}"
+                succeeded(store.s3.put(key, archive.read(name), client_key))
 
 
 # --- Away and back with `larder undo` ---
@@ -451,6 +503,8 @@ def undo_overwrite(store):
     succeeded(versioning(store.s3, UNVERSIONED))
     for sample in store.current_samples():
         newer = succeeded(kinds.overwrite(store.s3, sample.key)).headers["x-amz-version-id"]
-        store.larder("undo", "--raw", sample.key, exit_status=1 if sample.client_key else 0)
         if sample.client_key:
+            store.larder("undo", "--raw", sample.key, exit_status=1)
             succeeded(store.s3.delete(sample.key, versionId=newer))
+        else:
+            store.larder("undo", "--raw", sample.key)
