@@ -7,7 +7,7 @@ lose_index() kills the master and deletes its index. repair() runs `larder verif
 a restored index with the files on the volumes.
 """
 import os
-import threading
+from concurrent.futures import ThreadPoolExecutor
 
 from healing import HealingTest
 from http_relay import HttpRelay
@@ -106,13 +106,18 @@ class GivenUpSubvolume(HealingTest, BackupTest):
         self.lose_index(cluster)
         self.start_restored(cluster, self.backup_before_loss)
 
-        # The disk appears just when the repair begins to read the index's records.
-        mounting = threading.Lock()  # The relay may forward several requests at once.
+        # A server is killed when the thread that has started it ends. The relay's threads end with their
+        # requests, so a lasting thread must restart the volume.
+        lasting_thread = self.enterContext(ThreadPoolExecutor(max_workers=1))
 
+        def mount_once():
+            if not os.path.exists(self.mount_point):
+                self.mount()
+
+        # The disk appears just when the repair begins to read the index's records.
         def mount_before_records_are_read(request):
-            with mounting:
-                if request.path.startswith("/admin/keys") and not os.path.exists(self.mount_point):
-                    self.mount()
+            if request.path.startswith("/admin/keys"):
+                lasting_thread.submit(mount_once).result()
 
         relay = self.enterContext(HttpRelay(cluster.master.address, before=mount_before_records_are_read))
         self.assert_refuses("verify", "--repair", "--without", self.disk, "--master", relay.url,
