@@ -27,11 +27,13 @@ class SurplusTest(ClusterTest):
         # These are the key's locations in order of preference, so the fourth is only a substitute.
         places = placement(key, store.names())
         first, second, third, fourth = (store.volume_of(place) for place in places)
+        preferred_places = places[:3]
 
         # The object is written while two of its three preferred volumes are down.
         self.kill_volumes(store, first, third)
         self.expect(store.put(key, b"value"), 201)
-        self.assertCountEqual(store.places_with(key), (places[1], places[3]))
+        volumes_with_a_replica = [store.volume_of(place) for place in store.places_with(key)]
+        self.assertCountEqual(volumes_with_a_replica, [second, fourth])
         store.master.kill()
         store.start_master()
         store.client.close()
@@ -46,8 +48,8 @@ class SurplusTest(ClusterTest):
         # When the last volume returns, the surplus replica is removed.
         self.start_volumes(store, second)
         store.wait_idle()
-        self.assertCountEqual(store.places_with(key), places[:3])
-        self.assertEqual(store.record(key)["volumes"], places[:3])
+        self.assertCountEqual(store.places_with(key), preferred_places)
+        self.assertEqual(store.record(key)["volumes"], preferred_places)
 
 
 if __name__ == "__main__":

@@ -1,4 +1,7 @@
-"""The volumes copy large objects themselves, and the master relays the bytes only if they cannot."""
+"""The volumes copy large objects themselves, and the master relays the bytes only if they cannot.
+
+Each test has an S3 client `self.s3` and a new `self.bucket`. A store's own request() uses the native API.
+"""
 import contextlib
 import os
 import random
@@ -17,11 +20,7 @@ from waiting import wait_for, wait_for_log
 
 DATA = random.Random(3).randbytes(3 * MIB + 77)
 FALLBACK = "event=copy-through-master"  # The master logs this when it relays the bytes of a copy.
-
-
-def read(path):
-    with open(path, "rb") as file:
-        return file.read()
+LESS_THAN_AN_OBJECT = MIB // 2  # Requests and responses without DATA stay below this many bytes.
 
 
 def traffic(store, direction):
@@ -30,16 +29,18 @@ def traffic(store, direction):
 
 
 class CopyTest(S3Test):
-    def put_source(self, data=DATA, fields=None, name="source"):
-        self.ok(self.s3.put("%s/%s" % (self.bucket, name), data, fields))
-        return "%s/%s" % (self.bucket, name)
+    def put_source(self, data=DATA, headers=None):
+        """Stores the object that the test copies, and returns its key."""
+        source = self.bucket + "/source"
+        self.ok(self.s3.put(source, data, headers))
+        return source
 
     @contextlib.contextmanager
     def assert_not_relayed(self, store):
         """Checks that the master sends the volumes no object during the block."""
         before = traffic(store, "received")
         yield
-        self.assertLess(traffic(store, "received") - before, MIB // 2)
+        self.assertLess(traffic(store, "received") - before, LESS_THAN_AN_OBJECT)
 
     @contextlib.contextmanager
     def assert_no_fallback(self, store):
@@ -48,125 +49,151 @@ class CopyTest(S3Test):
         yield
         self.assertEqual(store.master.log_text().count(FALLBACK), before)
 
-    def end_repairs(self, store, key):
-        """Deletes a corrupt object, so that its repair does not disturb the next test."""
-        self.soon(lambda: self.s3.delete(key), 204)
+    def delete_after_the_test(self, corrupt_key):
+        """The repair of a corrupt object would otherwise disturb the next test."""
+        self.addCleanup(self.soon, lambda: self.s3.delete(corrupt_key), 204)
 
-    def expect_replicas(self, store, key, data=DATA):
-        self.assertEqual([read(path) == data for path in files_of(store, key)], [True] * store.replicas)
+    def assert_all_replicas_have(self, store, key, data):
+        paths = files_of(store, key)
+        self.assertEqual(len(paths), store.replicas)
+        for path in paths:
+            with open(path, "rb") as file:
+                self.assertTrue(file.read() == data, f"{path} has other bytes")
 
 
 class LocalTest(CopyTest):
-    """Every volume has a replica of the source."""
+    """The tests share a store with three volumes, and every volume has a replica of the source."""
     SHARED = True
 
-    def test_an_object_with_its_headers(self):
+    def test_each_volume_copies_its_own_replica_with_the_headers(self):
         store = self.cluster
         copy = self.bucket + "/copy"
-        fields = {"content-type": "text/odd", "x-amz-meta-owner": "ann"}
-        source = self.put_source(fields=fields)
+        headers = {"content-type": "text/odd", "x-amz-meta-owner": "ann"}
+        source = self.put_source(headers=headers)
 
-        # Each volume copies its own replica, so no bytes cross the network.
-        sent = traffic(store, "sent")
+        # The object does not cross the network.
+        sent_before = traffic(store, "sent")
         with self.assert_not_relayed(store):
-            answer = self.ok(self.s3.copy(source, copy))
-        self.assertLess(traffic(store, "sent") - sent, MIB // 2)
+            response = self.ok(self.s3.copy(source, copy))
+        self.assertLess(traffic(store, "sent") - sent_before, LESS_THAN_AN_OBJECT)
 
-        # The copy is complete. None of the six files (three replicas of each object) is a hard link.
-        self.assertEqual(text(answer, "ETag"), etag(DATA))
-        self.assert_object(copy, DATA, fields)
-        self.expect_replicas(store, copy)
-        self.assertEqual([os.stat(path).st_nlink for path in files_of(store, self.bucket + "/")], [1] * 6)
+        self.assertEqual(text(response, "ETag"), etag(DATA))
+        self.assert_object(copy, DATA, headers)
+        self.assert_all_replicas_have(store, copy, DATA)
+
+        # No replica of the two objects is a hard link.
+        link_counts = [os.stat(path).st_nlink for path in files_of(store, self.bucket + "/")]
+        self.assertEqual(link_counts, [1] * (2 * store.replicas))
 
     def test_new_headers_reach_the_volumes(self):
         store = self.cluster
-        source = self.put_source(fields={"content-type": "text/odd", "x-amz-meta-old": "1"})
-        fields = {"content-type": "text/new", **{"x-amz-meta-n%d" % i: "v" for i in range(40)}}
+        source = self.put_source(headers={"content-type": "text/odd", "x-amz-meta-old": "1"})
+        new_headers = {"x-amz-meta-n%d" % number: "v" for number in range(40)}
+        new_headers["content-type"] = "text/new"
+
         with self.assert_not_relayed(store):
-            self.ok(self.s3.copy(source, source, {"x-amz-metadata-directive": "REPLACE", **fields}))
+            self.ok(self.s3.copy(source, source, {"x-amz-metadata-directive": "REPLACE", **new_headers}))
 
-        self.assert_object(source, DATA, {**fields, "x-amz-meta-old": None})
-        headers = self.expect(store.get(source), 200).headers  # This is redirected to a volume.
-        self.assertEqual({name: headers.get(name) for name in fields}, fields)
-        self.assertNotIn("x-amz-meta-old", headers)
+        self.assert_object(source, DATA, {**new_headers, "x-amz-meta-old": None})
+        from_volume = self.ok(store.get(source))  # A native GET is redirected to a volume.
+        for name, value in new_headers.items():
+            self.assertEqual(from_volume.headers.get(name), value, name)
+        self.assertNotIn("x-amz-meta-old", from_volume.headers)
 
-    def test_the_native_api_and_the_command(self):
+    def test_a_native_copy_and_larder_cp_and_mv_are_not_relayed(self):
         store = self.cluster
         source = self.put_source()
+
         with self.assert_not_relayed(store):
-            answer = store.request("PUT", self.bucket + "/a", b"", query="from=" + source)
-        self.assertEqual(self.expect(answer, 201).headers["content-md5"], etag(DATA).strip('"'))
+            response = store.request("PUT", self.bucket + "/a", b"", query="from=" + source)
+        self.expect(response, 201)
+        self.assertEqual(response.headers["content-md5"], etag(DATA).strip('"'))
 
-        for command, old, new in ("cp", "/a", "/b"), ("mv", "/b", "/c"):
-            with self.assert_not_relayed(store):
-                store.run_larder(command, self.bucket + old, self.bucket + new)
-        self.expect_replicas(store, self.bucket + "/c")
+        with self.assert_not_relayed(store):
+            store.run_larder("cp", self.bucket + "/a", self.bucket + "/b")
+        with self.assert_not_relayed(store):
+            store.run_larder("mv", self.bucket + "/b", self.bucket + "/c")
+        self.assert_all_replicas_have(store, self.bucket + "/c", DATA)
 
-    def test_conditions_and_a_wrong_md5(self):
-        store = self.cluster
+    def test_a_wrong_md5_or_a_false_condition_on_the_source_stores_nothing(self):
         source = self.put_source()
         copy = self.bucket + "/copy"
-        self.expect(store.request("PUT", copy, b"", {"Content-MD5": "0" * 32}, "from=" + source), 422)
+
+        wrong_md5 = {"Content-MD5": "0" * 32}
+        self.expect(self.cluster.request("PUT", copy, b"", wrong_md5, query="from=" + source), 422)
         self.expect(self.s3.copy(source, copy, {"x-amz-copy-source-if-match": etag(b"other")}), 412)
+
         self.expect(self.s3.get(copy), 404)
 
+    def test_if_none_match_keeps_an_existing_object(self):
+        source = self.put_source()
+        copy = self.bucket + "/copy"
         self.ok(self.s3.put(copy, b"stays"))
+
         self.expect(self.s3.copy(source, copy, {"If-None-Match": "*"}), 412)
+
         self.assert_object(copy, b"stays")
 
     def test_a_copy_replaces_an_unlinked_object(self):
         store = self.cluster
         source = self.put_source()
-        copy = self.put_source(b"hidden", name="copy")
+        copy = self.bucket + "/copy"
+        self.ok(self.s3.put(copy, b"hidden"))
         self.expect(store.request("UNLINK", copy), 204)  # This soft delete leaves the files on the disks.
-        self.ok(self.s3.copy(source, copy))
-        self.assert_object(copy, DATA)
-        self.assertEqual(len(store.places_with(copy)), 3)
 
-    def test_a_source_that_is_replaced_meanwhile(self):
-        """The copy waits for its key, while other bytes take the file name of its source."""
-        store = self.cluster
+        self.ok(self.s3.copy(source, copy))
+
+        self.assert_object(copy, DATA)
+        self.assertEqual(len(store.places_with(copy)), store.replicas)
+
+    def test_a_copy_is_consistent_if_its_source_is_replaced_meanwhile(self):
         source = self.put_source()
         copy = self.bucket + "/copy"
-        other = DATA[::-1]
+        new_data = DATA[::-1]
 
-        blocker = self.put_all_but_last_byte(copy, b"unfinished")  # This open upload locks the key of the copy.
+        # An open upload locks the key of the copy. While the copy waits for that key, other bytes take the
+        # file name of its source.
+        open_upload = self.put_all_but_last_byte(copy, b"unfinished")
         with self.s3.begin("PUT", copy, b"", {"x-amz-copy-source": source}) as connection:
             self.expect(self.s3.delete(source), 204)
-            self.put_source(other)
-            blocker.close()
-            answer = connection.answer()
+            self.put_source(new_data)
+            open_upload.close()
+            response = connection.answer()
 
-        if answer.status == 200:  # The copy came entirely before or after the change.
-            self.expect_replicas(store, copy, {etag(DATA): DATA, etag(other): other}[text(answer, "ETag")])
+        if response.status == 200:  # The copy came entirely before or after the change.
+            data_by_etag = {etag(DATA): DATA, etag(new_data): new_data}
+            self.assert_all_replicas_have(self.cluster, copy, data_by_etag[text(response, "ETag")])
         else:
             self.expect(self.s3.get(copy), 404)
-        self.assert_object(source, other)
+        self.assert_object(source, new_data)
 
-    def test_a_corrupt_or_missing_replica_is_replaced_by_another(self):
+    def test_a_volume_with_a_corrupt_or_missing_source_copies_from_another_volume(self):
         store = self.cluster
         source = self.put_source()
         copy = self.bucket + "/copy"
-        corrupt, missing, _ = files_of(store, source)
-        flip_in_file(corrupt, 2 * MIB)
+        corrupt, missing, _intact = files_of(store, source)
+        flip_in_file(corrupt, at=2 * MIB)
         os.unlink(missing)
-        self.addCleanup(self.end_repairs, store, source)
+        self.delete_after_the_test(source)
 
         with self.assert_no_fallback(store):
             self.ok(self.s3.copy(source, copy))
-        self.expect_replicas(store, copy)
+
+        self.assert_all_replicas_have(store, copy, DATA)
         wait_for("the source is repaired", lambda: os.path.exists(missing))
 
     def test_a_source_without_an_intact_replica_is_not_copied(self):
-        store = self.cluster
         source = self.put_source()
         copy = self.bucket + "/copy"
-        self.addCleanup(self.end_repairs, store, source)
-        for path in files_of(store, source):
-            flip_in_file(path, 2 * MIB)
-        self.assertGreaterEqual(self.s3.copy(source, copy).status, 500)
+        self.delete_after_the_test(source)
+        for path in files_of(self.cluster, source):
+            flip_in_file(path, at=2 * MIB)
+
+        response = self.s3.copy(source, copy)
+
+        self.assertGreaterEqual(response.status, 500)
         self.expect(self.s3.get(copy), 404)
-        self.assertEqual(files_of(store, copy), [])
+        self.assertEqual(files_of(self.cluster, copy), [])
 
 
 class RemoteTest(CopyTest):
@@ -179,48 +206,54 @@ class RemoteTest(CopyTest):
 
     def test_a_copy_goes_where_its_key_belongs(self):
         store = self.cluster
-        source = self.put_source(fields={"x-amz-meta-old": "1"})
-        sent = traffic(store, "sent")
+        source = self.put_source(headers={"x-amz-meta-old": "1"})
+        copies = [f"{self.bucket}/copy{number}" for number in range(5)]
+        new_metadata = {"x-amz-metadata-directive": "REPLACE", "x-amz-meta-new": "2"}
+        sent_before = traffic(store, "sent")
 
         # Each copy replaces a small object, and must end up on the same volumes.
-        for key in map((self.bucket + "/copy{}").format, range(5)):
-            self.ok(self.s3.put(key, b"small"))
-            places = store.record(key)["volumes"]
-            fields = {"x-amz-metadata-directive": "REPLACE", "x-amz-meta-new": "2"}
+        for copy in copies:
+            self.ok(self.s3.put(copy, b"small"))
+            places = store.record(copy)["volumes"]
+
             with self.assert_not_relayed(store):
-                self.ok(self.s3.copy(source, key, fields))
-            self.assertEqual(store.record(key)["volumes"], places)
-            headers = self.expect(store.request("HEAD", key), 200).headers
-            self.assertEqual((headers.get("x-amz-meta-old"), headers.get("x-amz-meta-new")), (None, "2"))
+                self.ok(self.s3.copy(source, copy, new_metadata))
+
+            self.assertEqual(store.record(copy)["volumes"], places)
+            headers = self.ok(store.request("HEAD", copy)).headers
+            self.assertNotIn("x-amz-meta-old", headers)
+            self.assertEqual(headers.get("x-amz-meta-new"), "2")
 
         # Some of the bytes came from other volumes.
-        self.assertGreater(traffic(store, "sent") - sent, len(DATA))
+        self.assertGreater(traffic(store, "sent") - sent_before, len(DATA))
         store.wait_idle()
-        # Each of the five copies has two replicas.
-        self.assertEqual([read(path) == DATA for path in files_of(store, self.bucket + "/copy")], [True] * 10)
+        for copy in copies:
+            self.assert_all_replicas_have(store, copy, DATA)
 
-    def test_ranges_become_parts(self):
+    def test_ranges_become_parts_although_one_replica_of_the_source_is_corrupt(self):
         store = self.cluster
         data = DATA * 3
         source = self.put_source(data)
         key = self.bucket + "/copy"
-        flip_in_file(files_of(store, source)[0], 2 * MIB)
-        self.addCleanup(self.end_repairs, store, source)
+        flip_in_file(files_of(store, source)[0], at=2 * MIB)
+        self.delete_after_the_test(source)
 
-        # Each range becomes a part with the right MD5, although one replica of the source is corrupt.
+        # Each range becomes a part with the right MD5. The first range includes the corrupt byte.
         upload = self.begin_multipart(key)
         ranges = [(7, 5 * MIB + 9), (6 * MIB, len(data))]
         for number, (start, end) in enumerate(ranges, 1):
-            fields = {"x-amz-copy-source-range": "bytes=%d-%d" % (start, end - 1)}
+            headers = {"x-amz-copy-source-range": "bytes=%d-%d" % (start, end - 1)}
             with self.assert_no_fallback(store):
-                answer = self.ok(self.s3.copy(source, key, fields, uploadId=upload, partNumber=number))
-            self.assertEqual(text(answer, "ETag"), etag(data[start:end]))
+                response = self.ok(self.s3.copy(source, key, headers, uploadId=upload, partNumber=number))
+            self.assertEqual(text(response, "ETag"), etag(data[start:end]))
 
         # The parts form an object that can itself be copied.
         parts = [data[start:end] for start, end in ranges]
+        joined = b"".join(parts)
         self.ok(self.s3.complete(key, upload, parts))
-        self.assert_object(key, b"".join(parts))
-        self.assertEqual(text(self.ok(self.s3.copy(key, key + "2")), "ETag"), etag(b"".join(parts)))
+        self.assert_object(key, joined)
+        response = self.ok(self.s3.copy(key, key + "2"))
+        self.assertEqual(text(response, "ETag"), etag(joined))
 
 
 class FallbackTest(CopyTest):
@@ -237,18 +270,22 @@ class FallbackTest(CopyTest):
         store.start_master()
         self.use_new_bucket(store.master)
 
-        self.ok(self.s3.copy(self.put_source(), self.bucket + "/copy"))
+        source = self.put_source()
+        self.ok(self.s3.copy(source, self.bucket + "/copy"))
+
         wait_for_log(store.master, FALLBACK)
         store.wait_idle()
-        self.expect_replicas(store, self.bucket + "/copy")
+        self.assert_all_replicas_have(store, self.bucket + "/copy", DATA)
 
 
 class ShardTest(ShardedS3Test, CopyTest):
-    def test_a_source_on_another_shard(self):
-        store = self.sharded(2)
-        # Of the shards 1 and 2, the second owns the source and the first owns the copy.
-        source, copy = next(self.keys_at(2, [1, 2])), next(self.keys_at(1, [1, 2]))
+    def test_a_copy_from_another_shard_is_not_relayed(self):
+        store = self.sharded(shards=2)
+        shards = [1, 2]
+        source = next(self.keys_at(2, shards))  # This key belongs to shard 2.
+        copy = next(self.keys_at(1, shards))
         self.ok(self.s3.put(source, DATA))
+
         with self.assert_not_relayed(store):
             self.ok(self.s3.copy(source, copy))
         self.assert_object(copy, DATA)
@@ -267,7 +304,8 @@ class ReflinkTest(CopyTest):
         os.makedirs(volume.dir, exist_ok=True)
         run_command("truncate", "-s", "320M", image)
         run_command("mkfs.xfs", "-q", image)
-        if run_command("mount", "-o", "loop", image, volume.dir, exit_status=ANY).exit_status:
+        mount = run_command("mount", "-o", "loop", image, volume.dir, exit_status=ANY)
+        if mount.exit_status != 0:
             self.skipTest("cannot mount XFS")
         self.addCleanup(run_command, "umount", "-l", volume.dir, exit_status=ANY)
 
@@ -282,19 +320,23 @@ class ReflinkTest(CopyTest):
         store = self.start_on_xfs("--min-replicas", "1", volumes=2, replicas=2)
         source = self.put_source()
         copy = self.bucket + "/copy"
-        shared, = [path for path in files_of(store, source) if path.startswith(store.volumes[0].dir + "/")]
-        flip_in_file(shared, 2 * MIB)
+        [on_xfs] = [path for path in files_of(store, source) if path.startswith(store.volumes[0].dir + "/")]
+        flip_in_file(on_xfs, at=2 * MIB)
         store.volumes[1].kill()
 
-        self.assertGreaterEqual(self.s3.copy(source, copy).status, 500)
+        response = self.s3.copy(source, copy)
+
+        self.assertGreaterEqual(response.status, 500)
         self.expect(self.s3.get(copy), 404)
 
     def test_a_copy_shares_blocks_but_not_its_inode(self):
         store = self.start_on_xfs(volumes=1)
-        volume, data = store.volumes[0], DATA * 4
+        [volume] = store.volumes
+        data = DATA * 4
         source = self.put_source(data)
         copy = self.bucket + "/copy"
 
+        # The copy takes only a fraction of its size.
         free = shutil.disk_usage(volume.dir).free
         self.ok(self.s3.copy(source, copy))
         self.assertLess(free - shutil.disk_usage(volume.dir).free, len(data) // 4)

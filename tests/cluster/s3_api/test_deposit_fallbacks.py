@@ -1,9 +1,9 @@
-"""A follower usually deposits a large upload: it sends the body straight to the volume servers. It forwards
-the body to the leader instead whenever a deposit might fail or break a promise.
+"""A follower forwards a large upload to the leader whenever a deposit might fail or break a promise.
 
-The leader later has a deposit adopted as the object, or discarded. expecting_deposits() checks how many uploads in its
-block had each outcome, so without arguments it proves that nothing was deposited. `self.s3` is a client of
-the follower. put_all_but_last_byte() sends a PUT except for its last byte, and finish() completes it.
+To deposit an upload is to send its body straight to the volume servers. The leader later has the deposit
+adopted as the object, or discarded. expecting_deposits() checks how many uploads in its block had each
+outcome. use() sets `cluster`, `leader`, `follower`, an unused `object_key`, and `s3`, which is a client of
+the follower. await_deposits() uploads until the follower deposits.
 """
 import http11
 from depositing import BODY, SECRET, DepositTest, SecretMasters, temporary_files
@@ -23,31 +23,40 @@ class SecretShards(Joining, SecretMasters):
 
 class Fallbacks(DepositTest):
     def assert_put_is_forwarded(self, key):
-        with self.expecting_deposits():
+        with self.expecting_deposits(adopted=0, discarded=0):
             self.ok(self.s3.put(key, BODY))
         self.assert_object(key, BODY)
 
     def test_an_upload_is_forwarded_without_a_cluster_secret(self):
-        self.cluster_class = S3Masters
+        self.cluster_class = S3Masters  # Unlike the default class, it has no cluster secret.
         self.use(self.new_masters(volumes=1))
         self.assert_put_is_forwarded(self.object_key)
 
-    def test_a_shard_joins_during_an_upload(self):
+    def test_a_deposit_is_discarded_if_its_key_moves_to_a_new_shard(self):
         self.cluster_class = SecretShards
         self.use(self.new_masters(volumes=1))
         self.await_deposits()
         keys = [f"{self.object_key}{number}" for number in range(8)]
         uploads = {key: self.put_all_but_last_byte(key, BODY) for key in keys}
-        shard = self.cluster.join()
-        moved = [key for key in uploads if self.cluster.owner(key) is shard]
-        self.assertTrue(0 < len(moved) < len(uploads))
 
-        # The uploads of keys that now belong to the new shard fail, and leave nothing behind. With several
-        # shards, later uploads are forwarded for every key.
-        for key, connection in uploads.items():
-            with self.expecting_deposits(adopted=key not in moved, discarded=key in moved):
-                self.expect(self.finish(connection), 503 if key in moved else 200)
-            self.expect(self.s3.head(key), 404 if key in moved else 200)
+        new_shard = self.cluster.join()
+        moved_keys = [key for key in keys if self.cluster.owner(key) is new_shard]
+        staying_keys = [key for key in keys if key not in moved_keys]
+        self.assertTrue(moved_keys)
+        self.assertTrue(staying_keys)
+
+        # The uploads of keys that now belong to the new shard fail, and leave nothing behind. The others
+        # succeed. With several shards, later uploads are forwarded for every key.
+        for key in moved_keys:
+            with self.expecting_deposits(discarded=1):
+                self.expect(self.finish(uploads[key]), 503)
+            self.expect(self.s3.head(key), 404)
+            self.assert_put_is_forwarded(key)
+
+        for key in staying_keys:
+            with self.expecting_deposits(adopted=1):
+                self.ok(self.finish(uploads[key]))
+            self.ok(self.s3.head(key))
             self.assert_put_is_forwarded(key)
 
     @no_stalls
@@ -69,9 +78,9 @@ class Fallbacks(DepositTest):
         self.assert_put_is_forwarded(self.object_key)
 
     @no_stalls
-    def test_only_the_leader_reaches_a_zone(self):
+    def test_an_upload_is_forwarded_if_only_the_leader_reaches_a_zone(self):
         cluster = self.new_masters(replicas=2, start=False)
-        for volume, zone in zip(cluster.volumes, "aab"):
+        for volume, zone in zip(cluster.volumes, ["a", "a", "b"]):
             volume.argv += ["--zone", zone]
         # Only the follower gives up on a paused volume quickly. The leader waits for 60 seconds.
         cluster.masters[1].argv += ["--voltimeout=500ms"]
@@ -80,7 +89,7 @@ class Fallbacks(DepositTest):
         self.use(cluster)
         self.await_deposits()
 
-        distant = cluster.volumes[2]
+        distant = cluster.volumes[2]  # This is the only volume in zone b.
 
         def follower_sees_it_down():
             volumes = cluster.admin("/admin/volumes", self.follower)["volumes"]
@@ -92,6 +101,6 @@ class Fallbacks(DepositTest):
         # The follower makes no deposit, so the object still gets a replica in that zone.
         connection = self.put_all_but_last_byte(self.object_key, BODY)
         distant.resume()
-        with self.expecting_deposits():
+        with self.expecting_deposits(adopted=0, discarded=0):
             self.ok(self.finish(connection))
         self.assertIn(distant.address, cluster.record(self.object_key)["volumes"])
