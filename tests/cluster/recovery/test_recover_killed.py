@@ -4,13 +4,10 @@ The command prepares a temporary file, announces it to the master, and gives it 
 master locks the key for five seconds after the announcement, so that a DELETE cannot miss the file. The tests
 use strace to kill, stop or delay the command in a system call.
 
-one_replica() starts a store with a single volume. put_random_objects() stores random objects and notes them in
-`self.values`, and delete_and_wait() deletes an object and its note. is_intact() and survives_a_rebuild() read all
-noted objects back, and the arguments of survives_a_rebuild() are keys that must stay absent.
-
-recovers(STATUS, ...) runs `larder recover`, expects that exit status, and returns the output. Except in a dry
-run, status 0 comes with the verdict "You may erase", and erase() deletes the directories that the verdict
-names. give_up() replaces volumes with empty ones, and returns a directory that contains the old disks.
+one_replica() starts a store with a single volume. put_random_objects() notes its objects in `self.values`,
+and delete_and_wait() removes the note. survives_a_rebuild() reads all noted objects before and after a
+rebuild of the index, and its arguments are keys that must stay absent. erase() deletes the directories that
+the command's report permits to erase.
 """
 import os
 import pathlib
@@ -24,31 +21,35 @@ from harness import BIN, file_path
 from old_disks import OldDiskTest
 from waiting import LIMIT, wait_for
 
+SUCCESS = 0  # With this exit status, the command permits erasing the old disk.
+
 
 @unittest.skipUnless(shutil.which("strace"), "strace is not installed")
 class Killed(OldDiskTest):
-    def store_that_has_lost(self, *keys):
+    def start_store_that_has_lost(self, *keys):
+        """Returns the store, and a directory with the disk that had the only replicas of these keys."""
         store = self.one_replica()
         self.put_random_objects(*keys)
-        self.wait_for_owners()
-        self.old = self.give_up(store.volumes[0])
-        return store
+        self.wait_for_owners()  # The disk's owner file lets the command prove later deletions.
+        mount_point = self.give_up(store.volumes[0])
+        return store, mount_point
 
-    def old_disk_with(self, key):
-        """Returns an old disk that has just this object."""
-        top = self.cluster.path("only") + key
-        os.makedirs(os.path.dirname(top + file_path(key)))
-        shutil.copy2(self.old + "/larder/volume1" + file_path(key), top + file_path(key))
-        return top
+    def disk_with_only(self, key, mount_point):
+        """Returns a new directory with just this object from the old disk below `mount_point`."""
+        disk = self.cluster.path("only") + key
+        os.makedirs(os.path.dirname(disk + file_path(key)))
+        shutil.copy2(mount_point + "/larder/volume1" + file_path(key), disk + file_path(key))
+        return disk
 
-    def start_recover(self, old, call=None, fault=None, options=()):
-        """Starts `larder recover`. strace injects `fault` into the system call `call`."""
-        tracer = ["strace", "-f", "-o", self.cluster.path("trace"), "-e", f"trace={call}",
-                  "-e", f"inject={call}:{fault}"] if call else []
-        process = subprocess.Popen(
-            [*tracer, BIN + "/larder", "recover", "-m", self.cluster.url, "--scratch", self.cluster.dir,
-             *options, old],
-            stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, start_new_session=True)
+    def start_recover(self, disk, *options, call=None, fault=None):
+        """Starts `larder recover`. If `call` names a system call, strace injects `fault` into it."""
+        store = self.cluster
+        argv = [BIN + "/larder", "recover", "-m", store.url, "--scratch", store.dir, *options, disk]
+        if call:
+            argv = ["strace", "-f", "-o", store.path("trace"), "-e", f"trace={call}",
+                    "-e", f"inject={call}:{fault}", *argv]
+        process = subprocess.Popen(argv, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True,
+                                   start_new_session=True)
         self.addCleanup(self.kill, process)
         return process
 
@@ -59,79 +60,107 @@ class Killed(OldDiskTest):
         process.stdout.close()
 
     def kill_after_line(self, process, words):
-        self.assertTrue(any(words in line for line in process.stdout), words)
+        has_printed = any(words in line for line in process.stdout)
+        self.assertTrue(has_printed, words)
         self.kill(process)
 
-    def test_at_each_step(self):
-        """The command is killed in a system call, just after linkat(), or after a line of its output."""
-        calls, lines = ("mkdirat", "fsetxattr", "linkat"), ("Waiting", "Reading")
-        steps = (*calls, "linked", *lines)
-        store = self.store_that_has_lost(*(f"/{fate}-{step}" for step in steps
-                                           for fate in ("kept", "deleted")))
+    def wait_until_strace_has_stopped_the_command(self):
+        trace = pathlib.Path(self.cluster.path("trace"))
+        wait_for("the command has stopped", lambda: trace.exists() and "stopped by" in trace.read_text())
 
-        # After each interruption, deleting the object leaves no file.
-        for step in steps:
-            for key in f"/kept-{step}", f"/deleted-{step}":
-                if step in calls:
-                    process = self.start_recover(self.old_disk_with(key), step, "signal=KILL")
-                    self.assertEqual(process.wait(LIMIT), -signal.SIGKILL)
-                elif step in lines:
-                    self.kill_after_line(self.start_recover(self.old_disk_with(key)), step)
-                else:
-                    process = self.start_recover(self.old_disk_with(key), "linkat", "delay_exit=600s")
-                    wait_for("the file has its name", lambda key=key: files_of(store, key))
-                    self.kill(process)
-            # After the loop, `key` is the "deleted" one.
-            self.delete_and_wait(key)
-            self.assertEqual(files_of(store, key), [])
+    def test_a_kill_at_any_step_leaves_no_file_after_a_deletion(self):
+        def kill_in_system_call(key, call):
+            disk = self.disk_with_only(key, mount_point)
+            process = self.start_recover(disk, call=call, fault="signal=KILL")
+            self.assertEqual(process.wait(LIMIT), -signal.SIGKILL)
+
+        def kill_once_the_file_has_its_name(key):
+            disk = self.disk_with_only(key, mount_point)
+            process = self.start_recover(disk, call="linkat", fault="delay_exit=600s")
+            wait_for("the file has its name", lambda: files_of(store, key))
+            self.kill(process)
+
+        def kill_after_output(key, words):
+            disk = self.disk_with_only(key, mount_point)
+            process = self.start_recover(disk)
+            self.kill_after_line(process, words)
+
+        interruptions = {
+            "mkdirat": lambda key: kill_in_system_call(key, "mkdirat"),
+            "fsetxattr": lambda key: kill_in_system_call(key, "fsetxattr"),
+            "linkat": lambda key: kill_in_system_call(key, "linkat"),
+            "linked": kill_once_the_file_has_its_name,
+            "Waiting": lambda key: kill_after_output(key, "Waiting"),
+            "Reading": lambda key: kill_after_output(key, "Reading"),
+        }
+        kept_keys = [f"/kept-{step}" for step in interruptions]
+        deleted_keys = [f"/deleted-{step}" for step in interruptions]
+        store, mount_point = self.start_store_that_has_lost(*kept_keys, *deleted_keys)
+
+        # Each step is interrupted for two objects. Deleting one of them must leave no file.
+        for step, interrupt_recovery_of in interruptions.items():
+            interrupt_recovery_of(f"/kept-{step}")
+            interrupt_recovery_of(f"/deleted-{step}")
+            self.delete_and_wait(f"/deleted-{step}")
+            self.assertEqual(files_of(store, f"/deleted-{step}"), [])
 
         # A complete run then recovers the other objects.
-        self.erase(self.run_recover(0, self.old))
-        self.survives_a_rebuild(*("/deleted-" + step for step in steps))
+        report = self.run_recover(SUCCESS, mount_point)
+        self.erase(report)
+        self.survives_a_rebuild(*deleted_keys)
 
-    def test_between_an_unknown_record_and_its_file(self):
-        """The command is killed after it has given the rebuilt index the object's record, but before the file
-        has its name. A second run finishes the job without --all-unknown."""
+    def test_a_second_run_finishes_an_unknown_object_without_the_option(self):
+        # The rebuilt index does not know the object.
         store = self.one_replica()
         self.put_random_objects("/key")
-        old = self.copy_of(store.volumes[0])
+        old_disk = self.copy_of(store.volumes[0])
         os.unlink(store.volumes[0].dir + file_path("/key"))
         self.rebuild(store)
 
-        process = self.start_recover(old, "linkat", "signal=KILL", ["--all-unknown"])
+        # The command is killed after it has given the index the record, but before the file has its name.
+        process = self.start_recover(old_disk, "--all-unknown", call="linkat", fault="signal=KILL")
         self.assertEqual(process.wait(LIMIT), -signal.SIGKILL)
         self.assertEqual(files_of(store, "/key"), [])
-        self.erase(self.run_recover(0, old))
+
+        report = self.run_recover(SUCCESS, old_disk)
+        self.erase(report)
         self.survives_a_rebuild()
 
-    def test_a_deletion_overtakes_the_copy(self):
-        """The command stops before it announces the file. The master must then refuse it."""
-        store = self.store_that_has_lost("/key")
-        process = self.start_recover(self.old_disk_with("/key"), "utimensat", "signal=STOP")
-        trace = pathlib.Path(store.path("trace"))
-        wait_for("the command has stopped", lambda: trace.exists() and "stopped by" in trace.read_text())
+    def test_the_master_refuses_a_file_that_is_announced_after_the_deletion(self):
+        store, mount_point = self.start_store_that_has_lost("/key")
+        disk = self.disk_with_only("/key", mount_point)
+        # The command calls utimensat() before it announces the file.
+        process = self.start_recover(disk, call="utimensat", fault="signal=STOP")
+        self.wait_until_strace_has_stopped_the_command()
+
         self.delete_and_wait("/key")
         os.killpg(process.pid, signal.SIGCONT)
+
         self.kill_after_line(process, "does not confirm")
         self.assertEqual(files_of(store, "/key"), [])
 
-    def test_the_file_appears_after_the_lock_has_ended(self):
-        store = self.store_that_has_lost("/key")
+    def test_a_file_that_appears_after_the_lock_has_ended_is_removed(self):
+        store, mount_point = self.start_store_that_has_lost("/key")
+        disk = self.disk_with_only("/key", mount_point)
         # The delay of eight seconds outlasts the lock.
-        process = self.start_recover(self.old_disk_with("/key"), "linkat", "delay_enter=8s:when=1")
+        process = self.start_recover(disk, call="linkat", fault="delay_enter=8s:when=1")
         # The master notes an announced file as garbage, so that a deletion removes it.
         wait_for("the file is announced", lambda: store.record("/key").get("garbage"))
+
         self.delete_and_wait("/key")
+
         self.kill_after_line(process, "Waiting")
         self.assertEqual(files_of(store, "/key"), [])
 
-    def test_a_crash_of_the_master_ends_the_lock(self):
-        """The master's successor could have deleted the object, so the unconfirmed file must go."""
-        store = self.store_that_has_lost("/key")
-        process = self.start_recover(self.old_disk_with("/key"), "linkat", "signal=STOP")
-        trace = pathlib.Path(store.path("trace"))
-        wait_for("the command has stopped", lambda: trace.exists() and "stopped by" in trace.read_text())
+    def test_the_file_is_withdrawn_after_a_crash_of_the_master(self):
+        """The crash ends the lock, so the master's successor could have deleted the object."""
+        store, mount_point = self.start_store_that_has_lost("/key")
+        disk = self.disk_with_only("/key", mount_point)
+        process = self.start_recover(disk, call="linkat", fault="signal=STOP")
+        self.wait_until_strace_has_stopped_the_command()
+
         store.master.kill()
         self.addCleanup(store.start_master)
         os.killpg(process.pid, signal.SIGCONT)
+
         wait_for("the file is withdrawn", lambda: not files_of(store, "/key"))
