@@ -1,7 +1,10 @@
 """Groups of users: on every master, through recoveries, and with earlier releases.
 
-run_key() sends SECRET to the command's standard input, so `--import-secret -` gives every user that secret
-key. The store keeps a group as an entry with the internal name "policy#group#NAME". The mirror is
+Most stores have the objects /docs/open and /docs/hidden, and the group "staff", whose policies "readwrite"
+and "hidden" allow everything except /docs/hidden. Its member "ann" has the service account "job", which is
+an access key with her permissions. `--import-secret -` gives a user the secret key SECRET.
+
+The store keeps a group as an entry with the internal name "policy#group#NAME". The mirror is
 security/credentials, the file to which `larder server` copies the stored access keys.
 """
 import json
@@ -20,8 +23,10 @@ from supervised import ServerTest
 from tool_cases import BackupTest
 from waiting import wait_for
 
-RELEASE_1_1, RELEASE_1_3, RELEASE_1_4 = "48906a19", "bcd1197c", "7081097b"
-SECRET, PATHS = "the-secret-of-all", ("/docs/open", "/docs/hidden")
+RELEASE_1_1 = "48906a19"
+RELEASE_1_3 = "bcd1197c"
+RELEASE_1_4 = "7081097b"
+SECRET = "the-secret-of-all"
 HIDDEN = policy(statement("s3:*", "arn:aws:s3:::docs/hidden", "Deny"))
 DENY_ALL = policy(statement("s3:*", "*", "Deny"))
 
@@ -29,14 +34,16 @@ DENY_ALL = policy(statement("s3:*", "*", "Deny"))
 def status_of(user, path):
     """A follower that learns of a change during a request asks the client to repeat that request."""
     response = user.get(path)
-    return (user.get(path) if b"has just been changed" in response.body else response).status
+    if b"has just been changed" in response.body:
+        response = user.get(path)
+    return response.status
 
 
 class GroupTest:
     def options(self):
-        self.secret = Secret().options
-        self.guard = ["--credentials", file_with("%s %s keys\n" % ROOT), *self.secret]
-        return {"volumes": 1, "volume_options": self.secret, "master_options": self.guard}
+        self.secret_options = Secret().options
+        self.master_options = ["--credentials", file_with("%s %s keys\n" % ROOT), *self.secret_options]
+        return {"volumes": 1, "volume_options": self.secret_options, "master_options": self.master_options}
 
     def options_with_endpoint(self):
         options = self.options()
@@ -52,11 +59,12 @@ class GroupTest:
         return fetch("POST", self.master.url + "/admin/accounts" + query, json.dumps(request).encode(),
                      basic(":".join(ROOT)))
 
-    def furnish(self, master):
+    def create_objects_and_staff(self, master):
         """Creates the objects, the group "staff", its member "ann", and her service account "job"."""
-        self.master, self.root = master, endpoint_of(master, account=ROOT)
+        self.master = master
+        self.root = endpoint_of(master, account=ROOT)
         self.expect(self.root.put("/docs"), 200)
-        for path in PATHS:
+        for path in ("/docs/open", "/docs/hidden"):
             self.expect(self.root.put(path, b"value"), 200)
         self.run_key("policy set hidden -", HIDDEN)
         staff = {"action": "add", "group": "staff", "policies": ["readwrite", "hidden"]}
@@ -65,17 +73,18 @@ class GroupTest:
         self.run_key("add ann --group staff --import-secret -")
         self.run_key("add job --parent ann --import-secret -")
 
-    def users(self, master):
+    def clients_of_ann(self, master):
         """Returns S3 clients for "ann", for her service account, and for a temporary access key of hers."""
-        ann, job = (endpoint_of(master, account=(name, SECRET)) for name in ("ann", "job"))
+        ann = endpoint_of(master, account=("ann", SECRET))
+        job = endpoint_of(master, account=("job", SECRET))
         return [ann, job, Session.of(ann)]
 
-    def assert_statuses(self, users, *statuses):
-        """Checks that each user gets these statuses for the open object and for the hidden one."""
-        self.assertEqual([tuple(status_of(user, path) for path in PATHS) for user in users],
-                         [statuses] * len(users))
+    def assert_statuses(self, users, *, open_object, hidden_object):
+        for user in users:
+            self.assertEqual(status_of(user, "/docs/open"), open_object, user.account[0])
+            self.assertEqual(status_of(user, "/docs/hidden"), hidden_object, user.account[0])
 
-    def check_changes(self, masters):
+    def check_group_edits_apply_at_once(self, masters):
         first = self.master
         for master in masters:
             self.master = master
@@ -83,26 +92,37 @@ class GroupTest:
             self.assertRegex(self.run_key("show job").stdout, "docs +yes +partly +partly")
         self.master = first
 
-        # Each edit applies at once on every master. Only `policy set` reads its input, DENY_ALL.
-        # Each row has a command, and the statuses of the open and the hidden object after it. A disabled
-        # group denies its members everything.
-        users = [user for master in masters for user in self.users(master)]
-        for command, *statuses in (("group show staff", 200, 403),
-                                   ("group remove staff ann", 403, 403),
-                                   ("add ann --update --policy readonly", 200, 200),
-                                   ("group add staff ann", 200, 403),
-                                   ("group add staff --status disabled", 403, 403),
-                                   ("group add staff --status enabled", 200, 403),
-                                   ("policy set hidden -", 403, 403),
-                                   ("group add staff --policy none", 200, 200)):
-            self.run_key(command, DENY_ALL)
-            self.assert_statuses(users, *statuses)
+        users = [user for master in masters for user in self.clients_of_ann(master)]
+        self.run_key("group show staff")
+        self.assert_statuses(users, open_object=200, hidden_object=403)
+
+        # Outside the group, ann has only her own policies.
+        self.run_key("group remove staff ann")
+        self.assert_statuses(users, open_object=403, hidden_object=403)
+        self.run_key("add ann --update --policy readonly")
+        self.assert_statuses(users, open_object=200, hidden_object=200)
+
+        # The group's Deny overrides her own policy.
+        self.run_key("group add staff ann")
+        self.assert_statuses(users, open_object=200, hidden_object=403)
+
+        # A disabled group denies its members everything.
+        self.run_key("group add staff --status disabled")
+        self.assert_statuses(users, open_object=403, hidden_object=403)
+        self.run_key("group add staff --status enabled")
+        self.assert_statuses(users, open_object=200, hidden_object=403)
+
+        # Changes to the group's policies reach the members.
+        self.run_key("policy set hidden -", data=DENY_ALL)
+        self.assert_statuses(users, open_object=403, hidden_object=403)
+        self.run_key("group add staff --policy none")
+        self.assert_statuses(users, open_object=200, hidden_object=200)
 
 
 class OneMaster(GroupTest, BackupTest):
     def start_store(self):
         cluster = self.new_cluster(**self.options_with_endpoint())
-        self.furnish(cluster.master)
+        self.create_objects_and_staff(cluster.master)
         return cluster
 
     def test_the_command(self):
@@ -111,21 +131,22 @@ class OneMaster(GroupTest, BackupTest):
                  "policies": ["readwrite", "hidden"]}
         self.run_key("add bob --policy none")
 
+        def check_refusal(command, *, exit_status, says, user=ROOT):
+            self.assertIn(says, self.run_key(command, exit_status=exit_status, user=user).stderr)
+
         # Mistakes are explained, and a member cannot edit the group.
-        for command, status, message in (("group add staff bob job", 1, "'job': only an access key with"),
-                                         ("group add staf --update", 1, "no group 'staf'"),
-                                         ("group add staf --status disabled", 1, "no group 'staf'"),
-                                         ("group disable staff", 2, "--status disabled"),
-                                         ("group show staf", 1, "no group 'staf'"),
-                                         ("group remove staff", 1, "still has the member 'ann'"),
-                                         ("group remove staff --policy hidden", 2, "use 'group add"),
-                                         ("group add staff --bucket docs", 2, "only members"),
-                                         ("group add staff ann,bob", 2, "with spaces"),
-                                         ("group", 2, "must be followed"),
-                                         ("add eve --group staff --bucket docs", 1, "with policies")):
-            self.assertIn(message, self.run_key(command, exit_status=status).stderr)
-        self.assertIn("403",
-                      self.run_key("group remove staff ann", exit_status=1, user=("ann", SECRET)).stderr)
+        check_refusal("group add staff bob job", exit_status=1, says="'job': only an access key with")
+        check_refusal("group add staf --update", exit_status=1, says="no group 'staf'")
+        check_refusal("group add staf --status disabled", exit_status=1, says="no group 'staf'")
+        check_refusal("group disable staff", exit_status=2, says="--status disabled")
+        check_refusal("group show staf", exit_status=1, says="no group 'staf'")
+        check_refusal("group remove staff", exit_status=1, says="still has the member 'ann'")
+        check_refusal("group remove staff --policy hidden", exit_status=2, says="use 'group add")
+        check_refusal("group add staff --bucket docs", exit_status=2, says="only members")
+        check_refusal("group add staff ann,bob", exit_status=2, says="with spaces")
+        check_refusal("group", exit_status=2, says="must be followed")
+        check_refusal("add eve --group staff --bucket docs", exit_status=1, says="with policies")
+        check_refusal("group remove staff ann", user=("ann", SECRET), exit_status=1, says="403")
 
         # The group is unchanged, and the listings show no internal name.
         self.assertEqual(self.run_key("group list --json").json(), [staff])
@@ -135,7 +156,7 @@ class OneMaster(GroupTest, BackupTest):
         self.assertIn("no policy 'a,b'", self.run_key("policy show a,b", exit_status=1).stderr)
         self.assertNotIn("#", self.run_key("list").stdout + self.run_key("policy list").stdout)
 
-        self.check_changes([self.master])
+        self.check_group_edits_apply_at_once([self.master])
 
         # A group can be disabled, and can be removed once it is empty.
         self.run_key("group add staff --status disabled")
@@ -144,37 +165,42 @@ class OneMaster(GroupTest, BackupTest):
         self.run_key("group remove staff")
         self.assertEqual(self.run_key("group list --json").stdout, "[]\n")
 
-    def test_restore_rebuild_and_rotation(self):
+    def test_a_group_applies_after_a_restore_a_rebuild_and_a_rotation(self):
         cluster = self.start_store()
-        users = self.users(cluster.master)
+        users = self.clients_of_ann(cluster.master)
 
         # The group's policies apply after a restore.
-        cluster.run_larder("backup", cluster.path("backup"), *self.secret)
+        cluster.run_larder("backup", cluster.path("backup"), *self.secret_options)
         self.lose_index(cluster)
         self.restore(cluster, cluster.path("backup"))
         cluster.start_master(ready=False)
         as_root = basic(":".join(ROOT))
         wait_for("the volume is up",
                  lambda: b'"state":"up"' in fetch("GET", cluster.url + "/admin/volumes", None, as_root).body)
-        self.repair(cluster, *self.secret)
-        wait_for("the access keys are back", lambda: users[0].get(PATHS[0]).status == 200)
-        self.assert_statuses(users, 200, 403)
+        self.repair(cluster, *self.secret_options)
+        wait_for("the access keys are back", lambda: users[0].get("/docs/open").status == 200)
+        self.assert_statuses(users, open_object=200, hidden_object=403)
 
         # They also apply after a rebuild.
         cluster.master.stop()
         shutil.rmtree(cluster.path("index"))
         cluster.run_larder("rebuild", "--db", cluster.path("index"), "--replicas", "1", "--subvolumes", "2",
-                           "--volumes", ",".join(cluster.names()), *self.secret)
+                           "--volumes", ",".join(cluster.names()), *self.secret_options)
         cluster.start_master()
-        self.assert_statuses(users, 200, 403)
+        self.assert_statuses(users, open_object=200, hidden_object=403)
 
         # A rotation gives new secret keys only to the members, which keep their permissions.
         self.run_key("rotate-all " + cluster.path("rotated"))
-        rotated = dict(line.split() for line in pathlib.Path(cluster.path("rotated")).read_text().splitlines()
-                       if not line.startswith("#"))
+        lines = pathlib.Path(cluster.path("rotated")).read_text().splitlines()
+        rotated = dict(line.split() for line in lines if not line.startswith("#"))
         self.assertCountEqual(rotated, ["ann", "job"])
-        self.assert_statuses([endpoint_of(cluster.master, account=pair) for pair in rotated.items()], 200,
-                             403)
+        users = [endpoint_of(cluster.master, account=account) for account in rotated.items()]
+        self.assert_statuses(users, open_object=200, hidden_object=403)
+
+    def restart_master(self, cluster, argv):
+        cluster.master.stop()
+        cluster.master.argv = argv
+        cluster.start_master()
 
     def test_earlier_releases_refuse_and_preserve_members(self):
         cluster = self.start_store()
@@ -182,14 +208,14 @@ class OneMaster(GroupTest, BackupTest):
         self.run_key("add plain --import-secret -")
         grant = statement("s3:GetObject", "arn:aws:s3:::docs/*", Principal={"AWS": "ann"})
         self.expect(self.root.put("/docs", policy(grant).encode(), policy=""), 204)
-        users, current = self.users(cluster.master), cluster.master.argv
-        before = self.run_key("list --json").stdout, self.run_key("group list --json").stdout
+        users = self.clients_of_ann(cluster.master)
+        current_argv = cluster.master.argv
+        keys_before = self.run_key("list --json").stdout
+        groups_before = self.run_key("group list --json").stdout
 
         # An earlier release denies the members everything, whatever is edited there, and serves other users.
         for release in (RELEASE_1_4, RELEASE_1_3, RELEASE_1_1):
-            cluster.master.stop()
-            cluster.master.argv = from_release(build_release(release), current)
-            cluster.start_master()
+            self.restart_master(cluster, from_release(build_release(release), current_argv))
             self.run_key("add ann --update --import-secret -")
             # The oldest release has no named policies, and cannot disable an access key.
             if release != RELEASE_1_1:
@@ -200,41 +226,40 @@ class OneMaster(GroupTest, BackupTest):
             self.post_accounts(action="update", access_key="policy#group#staff", secret_key=SECRET)
             for user in (*users, endpoint_of(cluster.master, account=("policy#group#staff", SECRET))):
                 self.expect(user.get("/docs/hidden"), 400, 403)
-            self.assert_statuses([endpoint_of(cluster.master, account=("plain", SECRET))], 200, 200)
+            plain = endpoint_of(cluster.master, account=("plain", SECRET))
+            self.assert_statuses([plain], open_object=200, hidden_object=200)
             self.assertIn("upgrade all masters", self.run_key("group list", exit_status=1).stderr)
 
         # The groups are intact after the return to this release.
-        cluster.master.stop()
-        cluster.master.argv = current
-        cluster.start_master()
-        self.assertEqual((self.run_key("list --json").stdout, self.run_key("group list --json").stdout),
-                         before)
-        self.assert_statuses(users, 200, 403)
+        self.restart_master(cluster, current_argv)
+        self.assertEqual(self.run_key("list --json").stdout, keys_before)
+        self.assertEqual(self.run_key("group list --json").stdout, groups_before)
+        self.assert_statuses(users, open_object=200, hidden_object=403)
 
     def test_release_1_4_removes_a_policy_that_replaces_a_built_in_one(self):
         cluster = self.start_store()
         only_open = policy(statement("s3:*", "arn:aws:s3:::docs/open"))
         self.run_key("policy set readwrite -", only_open)
         self.run_key("group add staff --policy readwrite")
-        users, current = self.users(cluster.master), cluster.master.argv
+        users = self.clients_of_ann(cluster.master)
+        current_argv = cluster.master.argv
 
         # Removing the policy under release 1.4 locks the members out, instead of giving them the built-in
         # policy.
-        for argv, command in ((from_release(build_release(RELEASE_1_4), current), "policy remove readwrite"),
-                              (current, "group show staff")):
-            cluster.master.stop()
-            cluster.master.argv = argv
-            cluster.start_master()
-            self.run_key(command)
+        self.restart_master(cluster, from_release(build_release(RELEASE_1_4), current_argv))
+        self.run_key("policy remove readwrite")
+        self.restart_master(cluster, current_argv)
+        self.run_key("group show staff")
+
         for user in users:
             self.expect(user.get("/docs/hidden"), 400, 403)
-        for message in cluster.master.log_text(), self.run_key("group add staff --policy readwrite",
-                                                               exit_status=1).stderr:
-            self.assertIn("the group 'staff' is locked out", message)
+        self.assertIn("the group 'staff' is locked out", cluster.master.log_text())
+        refusal = self.run_key("group add staff --policy readwrite", exit_status=1)
+        self.assertIn("the group 'staff' is locked out", refusal.stderr)
 
         # Setting the policy again lets them back in.
         self.run_key("policy set readwrite -", only_open)
-        self.assert_statuses(users, 200, 403)
+        self.assert_statuses(users, open_object=200, hidden_object=403)
 
 
 class Files(ServerTest):
@@ -248,7 +273,8 @@ class Files(ServerTest):
 
     def test_the_mirror_of_release_1_4_keeps_groups(self):
         store = self.start()
-        mirror, current = store.home / "security/credentials", store.program
+        mirror = store.home / "security/credentials"
+        current = store.program
         wait_for("the mirror has a revision", lambda: "#revision=" in mirror.read_text(), ignoring=OSError)
         store.run_larder("key", "add", "ann", "--policy", "none", "--status", "disabled", "--expires", "90d")
         store.run_larder("key", "group", "add", "staff", "ann", "--policy", "readonly", "--status",
@@ -284,23 +310,23 @@ class SeveralMasters(GroupTest, MastersTest):
 
     def test_changes_reach_a_follower(self):
         cluster = self.new_masters(masters=2, etcds=1, **self.options())
-        self.furnish(cluster.leader_and_follower(ROOT)[1])
-        self.check_changes(cluster.masters)
+        self.create_objects_and_staff(cluster.only_follower())
+        self.check_group_edits_apply_at_once(cluster.masters)
 
 
 class SeveralShards(GroupTest, ShardsTest):
     def two_shards(self):
         store = self.new_store(Guarded, **self.options_with_endpoint())
-        return store, store.join([*self.guard, "--s3", str(free_port())])
+        return store, store.join([*self.master_options, "--s3", str(free_port())])
 
     def test_changes_reach_every_shard(self):
         store, second = self.two_shards()
-        self.furnish(second)
-        self.check_changes([store.master, second])
+        self.create_objects_and_staff(second)
+        self.check_group_edits_apply_at_once([store.master, second])
 
     def test_new_members_wait_for_a_shard_of_release_1_4(self):
         store, second = self.two_shards()
-        self.furnish(store.master)
+        self.create_objects_and_staff(store.master)
         second.stop()
         second.argv = from_release(build_release(RELEASE_1_4), second.argv)
         second.start()
@@ -308,6 +334,8 @@ class SeveralShards(GroupTest, ShardsTest):
         wait_for("the earlier release is noticed",
                  lambda: b"understands groups" in self.post_accounts("?group", **addition).body)
         self.assertIn("a release after 1.4.0", self.run_key("add bob --group staff", exit_status=1).stderr)
-        self.assert_statuses([endpoint_of(second, account=("ann", SECRET))], 403, 403)
+        ann_at_earlier_release = endpoint_of(second, account=("ann", SECRET))
+        self.assert_statuses([ann_at_earlier_release], open_object=403, hidden_object=403)
+
         # A member can still be removed.
         self.run_key("group remove staff ann")

@@ -1,8 +1,9 @@
 """Access keys with named policies, and service accounts: on every path, and with an earlier release.
 
-furnish() creates the user "ann", whose policies allow her folder /home/ann/, except for hidden/ in it. A
-service account is an access key that has the permissions of its --parent. Session.of() returns a temporary
-access key. All users have the secret key SECRET.
+Each store has the objects /home/ann/a, /home/ann/hidden/a, /home/bob/a and /public/a. It also has the user
+"ann" (the S3 client `self.ann`), whose policies "home" and "hidden" allow her folder, except for hidden/ in
+it. A service account is an access key that has the permissions of its --parent. Session.of() returns a
+temporary access key. All users have the secret key SECRET.
 """
 import hmac
 import json
@@ -20,9 +21,10 @@ from shards import ShardsTest
 from supervised import ServerTest
 from waiting import wait_for
 
-ARN, SECRET = "arn:aws:s3:::", "the-secret-of-all"
+ARN = "arn:aws:s3:::"
+SECRET = "the-secret-of-all"
 BEFORE_POLICIES = "48906a19"  # This commit has no named policies.
-OVERSIZED = 20481  # A policy may have 20 KiB.
+MAX_POLICY_SIZE = 20 * 1024
 HOME = policy(statement("s3:*", ARN + "home/${aws:username}/*"),
               statement("s3:ListBucket", ARN + "home",
                         Condition={"StringLike": {"s3:prefix": "${aws:username}/*"}}))
@@ -35,7 +37,9 @@ def post_form(s3, user, name):
                             "conditions": [{"bucket": "home"}, {"key": name}]}).encode())
     fields = {"key": name, "AWSAccessKeyId": user, "policy": rules,
               "signature": b64(hmac.digest(SECRET.encode(), rules.encode(), "sha1"))}
-    words = [word for field in fields.items() for word in ("--form-string", "=".join(field))]
+    words = []
+    for field, value in fields.items():
+        words += ["--form-string", f"{field}={value}"]
     return curl(*words, "-F", "file=@-", f"http://{s3.host}/home", data=b"value")
 
 
@@ -57,17 +61,21 @@ class PolicyTest:
         self.run_key("add", name, "--import-secret", "-", *options, data=SECRET)
         return endpoint_of(self.master, account=(name, SECRET))
 
-    def post_accounts(self, status=200, /, **request):
-        return self.expect(fetch("POST", self.master.url + "/admin/accounts", json.dumps(request).encode(),
-                                 basic(":".join(ROOT))), status)
+    def post_accounts(self, *, expected=200, **request):
+        body = json.dumps(request).encode()
+        response = fetch("POST", self.master.url + "/admin/accounts", body, basic(":".join(ROOT)))
+        return self.expect(response, expected)
 
     def native(self, user, method, path):
         """Sends a request to larder's own API instead of S3. A PUT with ?from= copies an object."""
-        body = None if method != "PUT" else b"" if "?from=" in path else b"value"
+        body = None
+        if method == "PUT":
+            body = b"" if "?from=" in path else b"value"
         return fetch(method, self.master.url + path, body, basic(f"{user}:{SECRET}"))
 
-    def furnish(self, master):
-        self.master, self.root = master, endpoint_of(master, account=ROOT)
+    def create_objects_and_ann(self, master):
+        self.master = master
+        self.root = endpoint_of(master, account=ROOT)
         for bucket in ("/home", "/public"):
             self.expect(self.root.put(bucket), 200)
         for path in ("/home/ann/a", "/home/ann/hidden/a", "/home/bob/a", "/public/a"):
@@ -76,48 +84,70 @@ class PolicyTest:
         self.run_key("policy", "set", "hidden", "-", data=HIDDEN)
         self.ann = self.add_user("ann", "--policy", "home,hidden")
 
-    def check_everywhere(self, masters):
-        """Checks that each master obeys an edit of the policy "home", which first allows ann's folder, and
-        then allows nothing. A master may redirect a native PUT to the master that is responsible."""
+    def check_masters_obey_a_policy_edit(self, masters):
+        """Adds ann's service account "job", and takes its access away by editing the policy "home"."""
         self.add_user("job", "--parent", "ann")
-        for document, status in ((HOME, 200), (HIDDEN, 403)):
-            self.run_key("policy", "set", "home", "-", data=document)
+
+        def check_anns_folder(*, status, native_put_statuses):
             for master in masters:
                 job = endpoint_of(master, account=("job", SECRET))
-                self.assertEqual(self.native("job", "GET", "/home/ann/?list").status, status)
+                self.expect(self.native("job", "GET", "/home/ann/?list"), status)
                 for number in range(4):
-                    self.expect(self.native("job", "PUT", f"/home/ann/{master.name}{number}"),
-                                *((201, 307) if status == 200 else (403,)))
+                    native_put = self.native("job", "PUT", f"/home/ann/{master.name}{number}")
+                    self.expect(native_put, *native_put_statuses)
                     self.expect(job.put(f"/home/ann/{number}", b"value"), status)
                     self.expect(job.get(f"/home/ann/{number}"), status)
                     self.expect(job.put(f"/home/bob/{number}", b"value"), 403)
+
+        # A master may redirect a native PUT to the master that is responsible.
+        self.run_key("policy", "set", "home", "-", data=HOME)
+        check_anns_folder(status=200, native_put_statuses=[201, 307])
+
+        # HIDDEN has only a Deny, so it allows nothing.
+        self.run_key("policy", "set", "home", "-", data=HIDDEN)
+        check_anns_folder(status=403, native_put_statuses=[403])
 
 
 class OneMaster(PolicyTest, S3Test):
     def start_store(self):
         options = self.options()
         cluster = self.new_cluster(**with_endpoint(*options.pop("master_options"), **options))
-        self.furnish(cluster.master)
+        self.create_objects_and_ann(cluster.master)
         return cluster
 
     def test_every_path_asks_the_policies(self):
         self.start_store()
-        ann, everything = self.ann, statement("s3:*", "*")
-        self.expect(self.root.put("/home", policy({**everything, "Principal": "*"}).encode(), policy=""), 204)
-        sessions = Session.of(ann), Session.of(ann, Policy=policy(everything))
+        ann = self.ann
+        allow_everyone = policy(statement("s3:*", "*", Principal="*"))
+        self.expect(self.root.put("/home", allow_everyone.encode(), policy=""), 204)
+        session = Session.of(ann)
+        session_with_policy = Session.of(ann, Policy=policy(statement("s3:*", "*")))
 
-        # Only the first folder is allowed, although the bucket's policy allows everything.
-        for number, folder in enumerate(("/home/ann/", "/home/ann/hidden/", "/home/bob/")):
-            responses = [
-                ann.get(folder + "a"), ann.get(folder + "a", expires=60), ann.put(folder + "b", b"value"),
-                ann.put("/home/ann/copy", b"", {"x-amz-copy-source": folder + "a"}),
-                ann.post(folder + "c", uploads=""), post_form(ann, "ann", folder[len("/home/"):] + "d"),
-                *(session.get(folder + "a") for session in sessions), self.native("ann", "GET", folder + "a"),
-                self.native("ann", "PUT", f"/home/ann/copy{number}?from={folder}a"),
-                self.native("ann", "PUT", folder + "e"), self.native("ann", "DELETE", folder + "e"),
-                self.native("ann", "GET", f"/admin/buckets{folder}a?tagging")]
-            for response in responses:
-                self.expect(response, *((403,) if number else (200, 201, 204, 302)))
+        def check_every_path(folder, *, copy_to, statuses):
+            source = folder + "a"
+            responses = {
+                "GET": ann.get(source),
+                "presigned GET": ann.get(source, expires=60),
+                "PUT": ann.put(folder + "b", b"value"),
+                "copy": ann.put("/home/ann/copy", b"", {"x-amz-copy-source": source}),
+                "multipart upload": ann.post(folder + "c", uploads=""),
+                "HTML form": post_form(ann, "ann", folder.removeprefix("/home/") + "d"),
+                "session": session.get(source),
+                "session with a policy that allows everything": session_with_policy.get(source),
+                "native GET": self.native("ann", "GET", source),
+                "native copy": self.native("ann", "PUT", f"{copy_to}?from={source}"),
+                "native PUT": self.native("ann", "PUT", folder + "e"),
+                "native DELETE": self.native("ann", "DELETE", folder + "e"),
+                "native tags": self.native("ann", "GET", f"/admin/buckets{source}?tagging"),
+            }
+            for path, response in responses.items():
+                with self.subTest(folder=folder, path=path):
+                    self.expect(response, *statuses)
+
+        # Only ann's own folder is allowed, although the bucket's policy allows everything.
+        check_every_path("/home/ann/", copy_to="/home/ann/copy0", statuses=[200, 201, 204, 302])
+        check_every_path("/home/ann/hidden/", copy_to="/home/ann/copy1", statuses=[403])
+        check_every_path("/home/bob/", copy_to="/home/ann/copy2", statuses=[403])
 
         # Batches and listings obey the policies too, and public access adds nothing.
         deleted = ann.post("/home", delete_document(["ann/b", "bob/a"]), delete="")
@@ -128,9 +158,14 @@ class OneMaster(PolicyTest, S3Test):
             self.expect(ann.get(path), 403)
         for path in ("/home/?list", "/home/?watch", "/home/bob/a?record", "/home/ann?list"):
             self.expect(self.native("ann", "GET", path), 403)
+
         # A user named "*" does not turn ${aws:username} into a wildcard.
-        self.expect(self.add_user("*", "--policy", "home").get("/home/ann/a"), 403)
-        self.expect(self.add_user("new", "--policy", "none").get("/home/ann/a"), 403)
+        star = self.add_user("*", "--policy", "home")
+        self.expect(star.get("/home/ann/a"), 403)
+
+        # A user without policies may do nothing.
+        new = self.add_user("new", "--policy", "none")
+        self.expect(new.get("/home/ann/a"), 403)
 
         # Even consoleAdmin allows no administration, and nothing that spans buckets.
         full = self.add_user("full", "--policy", "consoleAdmin")
@@ -140,136 +175,213 @@ class OneMaster(PolicyTest, S3Test):
 
         # A bucket's Deny for a user also covers the user's service account, but not the reverse.
         job = self.add_user("job", "--parent", "full")
-        for name, status in (("full", 403), ("job", 200)):
+
+        def deny_reading_to(name):
             denial = statement("s3:GetObject", "*", "Deny", Principal={"AWS": name})
             self.expect(full.put("/home", policy(denial).encode(), policy=""), 204)
-            self.expect(full.get("/home/ann/a"), status)
-            self.expect(job.get("/home/ann/a"), 403)
 
-        # A native PUT creates a bucket only for a user who may create buckets.
+        deny_reading_to("full")
+        self.expect(full.get("/home/ann/a"), 403)
+        self.expect(job.get("/home/ann/a"), 403)
+
+        deny_reading_to("job")
+        self.expect(full.get("/home/ann/a"), 200)
+        self.expect(job.get("/home/ann/a"), 403)
+
+        # A native PUT creates a bucket only for a user who may create buckets. /fourth does not exist yet.
         self.add_user("writer", "--policy", "writeonly")
-        for user, path, status in (("writer", "/fourth/a", 403), ("writer", "/third/a", 201),
-                                   ("full", "/fourth/a", 201), ("writer", "/fourth/b", 201)):
-            self.expect(self.native(user, "PUT", path), status)
+        self.expect(self.native("writer", "PUT", "/fourth/a"), 403)
+        self.expect(self.native("writer", "PUT", "/third/a"), 201)
+        self.expect(self.native("full", "PUT", "/fourth/a"), 201)
+        self.expect(self.native("writer", "PUT", "/fourth/b"), 201)
 
         # A prefix with a NUL byte is not reported as writable.
         self.assertIn(b'"write":false', self.native("ann", "GET", "/admin/account?prefix=%00home/").body)
 
-    def test_the_two_dialects(self):
+    def test_a_document_allows_more_in_minios_dialect_than_in_larders(self):
         """A policy's dialect says whether it has MinIO's meaning, or AWS's meaning, which is larder's
         default."""
         self.start_store()
         document = policy(statement(["s3:ListBucket", "s3:GetObject", "s3:PutObject"], ARN + "home/*"),
                           {"Effect": "Allow", "Action": "admin:*"})
 
-        # The same document allows more in MinIO's dialect than in larder's.
-        for dialect, status in (({"dialect": "minio"}, 200), ({}, 403)):
-            stored = self.post_accounts(action="update", policy="home", document=document, **dialect)
-            self.run_key("policy", "set", "home", "-", data=document)  # An edit keeps the dialect.
+        def store_document(**options):
+            stored = self.post_accounts(action="update", policy="home", document=document, **options)
             self.assertEqual(json.loads(stored.body)["ignored"], "admin:*")
-            for response in (self.ann.get("/"), self.ann.get("/home"), self.ann.get("/home", versions=""),
-                             self.ann.get("/home/bob/a", versionId="null"),
-                             self.ann.put("/home/tagged", b"value", {"x-amz-tagging": "a=b"}),
-                             self.ann.put("/home/copy", b"", {"x-amz-copy-source": "/home/tagged"})):
-                self.expect(response, status)
+            self.run_key("policy", "set", "home", "-", data=document)  # An edit keeps the dialect.
 
-        # s3:ListAllMyBuckets shows every bucket.
+        def expect_requests_beyond_the_named_actions(status):
+            self.expect(self.ann.get("/"), status)
+            self.expect(self.ann.get("/home"), status)
+            self.expect(self.ann.get("/home", versions=""), status)
+            self.expect(self.ann.get("/home/bob/a", versionId="null"), status)
+            self.expect(self.ann.put("/home/tagged", b"value", {"x-amz-tagging": "a=b"}), status)
+            self.expect(self.ann.put("/home/copy", b"", {"x-amz-copy-source": "/home/tagged"}), status)
+
+        self.post_accounts(action="check", document=document)
+        store_document(dialect="minio")
+        expect_requests_beyond_the_named_actions(200)
+
+        store_document()
+        expect_requests_beyond_the_named_actions(403)
+
+    def test_list_all_my_buckets_shows_every_bucket(self):
+        self.start_store()
+
         self.run_key("policy", "set", "home", "-", data=policy(statement("s3:ListAllMyBuckets", ARN + "*")))
+
         self.assertEqual(texts(self.ann.get("/"), "Buckets/Bucket/Name"), ["home", "public"])
 
-        # An invalid document is refused both by a check and by an update.
-        self.post_accounts(action="check", document=document)
-        for bad in ("", "{", policy(statement("s3:GetObjekt", "*")), HOME.ljust(OVERSIZED),
-                    policy(statement("s3:*", ARN + "${ldap:user}/*", "Deny"))):
-            self.post_accounts(400, action="check", document=bad, dialect="minio")
-            self.post_accounts(400, action="update", policy="home", document=bad)
-
-    def test_service_accounts(self):
+    def test_an_invalid_document_is_refused_by_a_check_and_by_an_update(self):
         self.start_store()
-        job, rooted = self.add_user("job", "--parent", "ann"), self.add_user("rooted", "--parent", ROOT[0])
+        documents = {
+            "empty": "",
+            "broken JSON": "{",
+            "a misspelled action": policy(statement("s3:GetObjekt", "*")),
+            "too large": HOME.ljust(MAX_POLICY_SIZE + 1),
+            "a Deny with an unknown variable": policy(statement("s3:*", ARN + "${ldap:user}/*", "Deny")),
+        }
 
-        # A service account has at most its parent's permissions, is no admin, and can be limited further.
+        for case, document in documents.items():
+            with self.subTest(case):
+                self.post_accounts(action="check", document=document, dialect="minio", expected=400)
+                self.post_accounts(action="update", policy="home", document=document, expected=400)
+
+    def limit_to_reading(self, service_account):
+        self.post_accounts(action="update", access_key=service_account,
+                           document=policy(statement("s3:GetObject", "*")))
+
+    def test_a_service_account_of_root_is_no_administrator_and_can_be_limited(self):
+        self.start_store()
+        rooted = self.add_user("rooted", "--parent", "root")
         self.expect(self.native("rooted", "GET", "/admin/accounts"), 403)
-        for name, user in (("job", job), ("rooted", rooted)):
-            self.ok(user.put("/home/ann/b", b"value"))
-            self.post_accounts(action="update", access_key=name,
-                               document=policy(statement("s3:GetObject", "*")))
-            self.expect(user.put("/home/ann/b", b"value"), 403)
-            self.expect(user.get("/home/bob/a"), 403 if user is job else 200)
-            self.expect(self.native(name, "GET", "/admin/status"), 403)
+        self.ok(rooted.put("/home/ann/b", b"value"))
 
-        # The account and its sessions follow every change to the parent.
+        self.limit_to_reading("rooted")
+
+        self.expect(rooted.put("/home/ann/b", b"value"), 403)
+        self.ok(rooted.get("/home/bob/a"))
+        self.expect(self.native("rooted", "GET", "/admin/status"), 403)
+
+    def test_a_service_accounts_policy_limits_it_but_adds_nothing(self):
+        self.start_store()
+        job = self.add_user("job", "--parent", "ann")
+        self.ok(job.put("/home/ann/b", b"value"))
+
+        self.limit_to_reading("job")
+
+        self.expect(job.put("/home/ann/b", b"value"), 403)
+        self.expect(Session.of(job).put("/home/ann/b", b"value"), 403)
+        self.expect(job.get("/home/bob/a"), 403)
+        self.expect(self.native("job", "GET", "/admin/status"), 403)
+
+    def test_a_service_account_and_its_session_follow_every_change_to_the_parent(self):
+        self.start_store()
+        job = self.add_user("job", "--parent", "ann")
+        self.limit_to_reading("job")
         session = Session.of(job)
-        self.expect(session.put("/home/ann/b", b"value"), 403)
-        for member, off, on in (("status", "disabled", "enabled"), ("expires", "2001-01-01", "never"),
-                                ("policies", [], ["home"])):
-            for value, statuses in ((off, (400, 403)), (on, (200,))):
-                self.post_accounts(action="update", access_key="ann", **{member: value})
-                for user in (self.ann, job, session):
-                    self.expect(user.get("/home/ann/a"), *statuses)
 
-        # It cannot be a parent, change its parent, or get permissions of its own.
-        self.post_accounts(412, action="add", access_key="nested", parent="job")
-        self.post_accounts(412, action="update", access_key="job", parent=ROOT[0])
-        self.post_accounts(412, action="update", access_key="job", permissions=["admin"], prefixes=["/"])
+        def update_ann(*, reads_get, **change):
+            self.post_accounts(action="update", access_key="ann", **change)
+            for user in (self.ann, job, session):
+                self.expect(user.get("/home/ann/a"), *reads_get)
 
-        # It does not return when a new access key gets its parent's name.
+        update_ann(status="disabled", reads_get=[400, 403])
+        update_ann(status="enabled", reads_get=[200])
+        update_ann(expires="2001-01-01", reads_get=[400, 403])
+        update_ann(expires="never", reads_get=[200])
+        update_ann(policies=[], reads_get=[400, 403])
+        update_ann(policies=["home"], reads_get=[200])
+
+    def test_a_service_account_gets_no_child_no_other_parent_and_no_permissions(self):
+        self.start_store()
+        self.add_user("job", "--parent", "ann")
+
+        self.post_accounts(action="add", access_key="nested", parent="job", expected=412)
+        self.post_accounts(action="update", access_key="job", parent="root", expected=412)
+        self.post_accounts(action="update", access_key="job", permissions=["admin"], prefixes=["/"],
+                           expected=412)
+
+    def test_a_service_account_does_not_return_with_a_new_user_of_its_parents_name(self):
+        self.start_store()
+        job = self.add_user("job", "--parent", "ann")
+        self.ok(job.get("/home/ann/a"))
+
         self.run_key("remove", "ann")
         self.add_user("ann", "--policy", "home")
+
         self.expect(job.get("/home/ann/a"), 403)
 
-    def test_the_command(self):
+    def test_the_command_shows_and_lists_policies(self):
         self.start_store()
+
         self.assertEqual(self.run_key("policy", "show", "home").json(), json.loads(HOME))
         self.assertRegex(self.run_key("policy", "list").stdout, "hidden +larder\nreadwrite +built in")
         self.assertRegex(self.run_key("list").stdout, r"ann +policy +\(policies: home,hidden\)")
 
-        # Mistakes are explained.
-        for command, status, message in (("policy remove home", 1, "'ann' has the policy"),
-                                         ("policy remove readonly", 1, "built in"),
-                                         ("add bob --policy hom", 1, "no policy 'hom'"),
-                                         ("add bob --policy home --bucket b", 2, "either"),
-                                         ("add ann --update --permissions read", 1, "give both")):
-            self.assertIn(message, self.run_key(*command.split(), exit_status=status).stderr)
+    def test_the_command_explains_mistakes(self):
+        self.start_store()
 
-        # A rotation keeps the policies, and plain permissions replace them.
-        self.assertEqual(self.run_key("add", "ann", "--rotate", "--json").json()["policies"],
-                         ["home", "hidden"])
-        self.ok(self.add_user("ann", "--update", "--permissions", "read", "--bucket",
-                              "home").get("/home/bob/a"))
+        def check(command, *, exit_status, says):
+            self.assertIn(says, self.run_key(*command.split(), exit_status=exit_status).stderr)
+
+        check("policy remove home", exit_status=1, says="'ann' has the policy")
+        check("policy remove readonly", exit_status=1, says="built in")
+        check("add bob --policy hom", exit_status=1, says="no policy 'hom'")
+        check("add bob --policy home --bucket b", exit_status=2, says="either")
+        check("add ann --update --permissions read", exit_status=1, says="give both")
+
+    def test_a_rotation_keeps_the_policies_and_plain_permissions_replace_them(self):
+        self.start_store()
+
+        rotated = self.run_key("add", "ann", "--rotate", "--json").json()
+        self.assertEqual(rotated["policies"], ["home", "hidden"])
+
+        ann = self.add_user("ann", "--update", "--permissions", "read", "--bucket", "home")
+        self.ok(ann.get("/home/bob/a"))
+        self.run_key("policy", "remove", "home")  # This would fail if ann still had the policy.
+
+    def test_a_policy_can_be_added_again_only_with_an_equivalent_document(self):
+        self.start_store()
+        self.run_key("remove", "ann")
         self.run_key("policy", "remove", "home")
+        self.post_accounts(action="add", policy="home", document=HOME, force=True)
 
-        # Adding a policy again succeeds only with an equivalent document.
-        for document, status in ((HOME, 200), (HOME + " ", 200), (HIDDEN, 412)):
-            self.post_accounts(status, action="add", policy="home", document=document, force=True)
+        self.post_accounts(action="add", policy="home", document=HOME + " ", force=True)
+        self.post_accounts(action="add", policy="home", document=HIDDEN, force=True, expected=412)
 
-    def test_the_console(self):
+    def test_the_console_limits_a_user_to_her_policies(self):
         with Console(self.start_store(), "--login") as console:
-            admin, ann = User(console, *ROOT), User(console, "ann", SECRET)
+            ann = User(console, "ann", SECRET)
 
-            # A user sees and changes only what the policies allow.
             self.assertIn("home/ann/", text_of(ann.get("/keys")))
             self.assertIn("hidden/", text_of(ann.get("/keys?prefix=/home/ann/")))
             self.assertLess(ann.upload("/home/ann/new", b"value").status, 300)
             self.assertIn("denied access", text_of(ann.get("/download?key=/home/ann/hidden/a")))
-            for response in (ann.upload("/home/bob/b", b"value"),
-                             ann.post("/policy?replace", name="hidden", document=HOME)):
-                self.expect(response, 403)
+            self.expect(ann.upload("/home/bob/b", b"value"), 403)
+            self.expect(ann.post("/policy?replace", name="hidden", document=HOME), 403)
+
+    def test_an_administrator_manages_policies_in_the_console(self):
+        with Console(self.start_store(), "--login") as console:
+            admin = User(console, *ROOT)
 
             # An administrator sees a user's policies, and can add a policy, but not overwrite it by accident.
             self.assertIn("policies: home,hidden", text_of(admin.get("/access-keys")))
             for ticked in (b"value='home' checked", b"value='hidden' checked"):
                 self.assertIn(ticked, admin.get("/access-keys?edit=ann").body)
             document = policy(statement("s3:GetObject", ARN + "home/bob/*")).rjust(9000)
-            for status in (303, 409):
-                self.expect(admin.post("/policy", name="bob", document=document), status)
+            self.expect(admin.post("/policy", name="bob", document=document), 303)
+            self.expect(admin.post("/policy", name="bob", document=document), 409)
             self.assertIn("home/bob/*", text_of(admin.get("/policy?name=bob")))
 
             # Edits of an access key take effect at once.
-            for policies, state, status in (("home, bob", "enabled", 200), ("bob", "disabled", 403),
-                                            ("", "enabled", 403)):
-                self.expect(admin.post("/edit-access-key", name="ann", policies=policies, status=state), 303)
-                self.expect(self.ann.get("/home/bob/a"), status)
+            def edit_ann(*, read_gets, **form):
+                self.expect(admin.post("/edit-access-key", name="ann", **form), 303)
+                self.expect(self.ann.get("/home/bob/a"), read_gets)
+
+            edit_ann(policies="home, bob", status="enabled", read_gets=200)
+            edit_ann(policies="bob", status="disabled", read_gets=403)
+            edit_ann(policies="", status="enabled", read_gets=403)
 
             # A policy can be removed, and a new access key can have policies.
             self.expect(admin.post("/policy?remove", name="bob"), 303)
@@ -279,10 +391,12 @@ class OneMaster(PolicyTest, S3Test):
     def test_an_earlier_release_refuses_and_preserves_the_keys(self):
         earlier = build_release(BEFORE_POLICIES)
         cluster = self.start_store()
-        job, plain = (self.add_user("job", "--parent", "ann", "--expires", "2999-01-01"),
-                      self.add_user("plain"))
-        refused = self.ann, job, Session.of(self.ann), self.add_user("off", "--status", "disabled")
-        before = self.run_key("list", "--json").stdout, self.run_key("policy", "list", "--json").stdout
+        job = self.add_user("job", "--parent", "ann", "--expires", "2999-01-01")
+        plain = self.add_user("plain")
+        session = Session.of(self.ann)
+        disabled = self.add_user("off", "--status", "disabled")
+        keys_before = self.run_key("list", "--json").stdout
+        policies_before = self.run_key("policy", "list", "--json").stdout
         self.assertIn("ann", self.run_key("list", programs=earlier).stdout)
 
         def restart(programs):
@@ -296,14 +410,14 @@ class OneMaster(PolicyTest, S3Test):
         self.add_user("later")
         self.run_key("remove", "later")
         self.ok(plain.get("/public/a"))
-        for user in refused:
+        for user in (self.ann, job, session, disabled):
             self.expect(user.get("/public/a"), 400, 403)
         self.assertIn("upgrade all masters",
                       self.run_key("add", "bob", "--policy", "home", exit_status=1).stderr)
 
         restart(BIN)
-        self.assertEqual((self.run_key("list", "--json").stdout,
-                          self.run_key("policy", "list", "--json").stdout), before)
+        self.assertEqual(self.run_key("list", "--json").stdout, keys_before)
+        self.assertEqual(self.run_key("policy", "list", "--json").stdout, policies_before)
         self.ok(job.get("/home/ann/a"))
 
 
@@ -344,15 +458,15 @@ class SeveralMasters(PolicyTest, MastersTest):
 
     def test_a_follower_has_the_policies(self):
         cluster = self.new_masters(masters=2, etcds=1, **self.options())
-        self.furnish(cluster.leader_and_follower(ROOT)[1])
-        self.check_everywhere(cluster.masters)
+        self.create_objects_and_ann(cluster.only_follower())
+        self.check_masters_obey_a_policy_edit(cluster.masters)
 
 
 class SeveralShards(PolicyTest, ShardsTest):
     def test_every_shard_has_the_policies(self):
         store = self.new_store(Guarded, **self.options())
-        self.furnish(store.join([*store.master_options, "--s3", str(free_port())]))
-        self.check_everywhere([self.master])
+        self.create_objects_and_ann(store.join([*store.master_options, "--s3", str(free_port())]))
+        self.check_masters_obey_a_policy_edit([self.master])
 
         # The first shard also has the last edit, which left "job" without access.
         self.master = store.master

@@ -25,16 +25,17 @@ from timing import racing
 from tool_cases import BackupTest
 from waiting import wait_for, wait_for_log
 
-OWNER, MONITOR = ":".join(ROOT), "monitor:the-secret-of-monitor"
+OWNER = ":".join(ROOT)
+MONITOR = "monitor:the-secret-of-monitor"
 
 
 class KeysTest:
     def options(self):
         """Returns the options of a store whose file has an account with the keys permission."""
-        self.secret = Secret().options
+        self.secret_options = Secret().options
         self.file = file_with("%s %s keys\n%s admin\n" % (*ROOT, MONITOR.replace(":", " ")))
-        return {"volumes": 1, "master_options": ["--credentials", self.file, *self.secret],
-                "volume_options": self.secret}
+        return {"volumes": 1, "master_options": ["--credentials", self.file, *self.secret_options],
+                "volume_options": self.secret_options}
 
     def run_key(self, master, *args, user=OWNER, **options):
         """Runs `larder key` at the master, as that user."""
@@ -55,12 +56,15 @@ class KeysTest:
     def post_accounts(self, master, **request):
         return fetch("POST", master.url + "/admin/accounts", json.dumps(request).encode(), basic(OWNER))
 
-    def assert_hidden(self, store, *users):
+    def assert_secret_keys_are_in_no_file(self, store, *users):
         """Checks that the users' secret keys are in no volume, index, backup, log or file of etcd."""
         secrets = [user.split(":")[1].encode() for user in users]
         # The base64 of a text depends on its offset modulo 3, so there are three forms to search for.
-        forms = secrets + [base64.b64encode(secret[offset:offset + 15]) for secret in secrets
-                           for offset in range(3)]
+        forms = list(secrets)
+        for secret in secrets:
+            for offset in range(3):
+                forms.append(base64.b64encode(secret[offset:offset + 15]))
+
         for path in pathlib.Path(store.dir).rglob("*"):
             try:
                 content = path.read_bytes()
@@ -79,69 +83,116 @@ class OneMaster(KeysTest, BackupTest):
         cluster.master = cluster.new_master(options)
         cluster.start_master(ready=False)
 
-    def test_managing_keys(self):
-        cluster = self.start_store()
-        master = cluster.master
+    def test_a_new_access_key_works_within_its_bucket(self):
+        master = self.start_store().master
 
-        # A new access key works within its bucket, and is listed without its secret key.
         shop = self.add_key(master, "shop", "--bucket", "invoices", "--expires", "2999-01-31")
+
         s3 = endpoint_of(master, account=tuple(shop.split(":")))
         self.expect(s3.put("/invoices"), 200)
         self.expect(s3.put("/other"), 403)
-        listed = self.run_key(master, "list", "--json").stdout
+
+    def test_an_access_key_is_listed_without_its_secret_key(self):
+        master = self.start_store().master
+        shop = self.add_key(master, "shop", "--bucket", "invoices", "--expires", "2999-01-31")
+        _, secret_key = shop.split(":")
+
+        listed = self.run_key(master, "list", "--json").json()
         self.assertIn({"access_key": "shop", "permissions": ["read", "write"], "prefixes": ["/invoices/"],
-                       "expires": "2999-01-31T00:00:00Z"}, json.loads(listed))
+                       "expires": "2999-01-31T00:00:00Z"}, listed)
+
         response = self.expect(curl("-u", OWNER, master.url + "/admin/accounts"), 200)
-        self.assertNotIn(shop.split(":")[1].encode(), response.body)
+        self.assertNotIn(secret_key.encode(), response.body)
 
-        # An addition cannot be repeated without `force`, and the file's own accounts cannot be removed.
+    def test_an_addition_can_be_repeated_only_with_force(self):
+        master = self.start_store().master
+
+        self.add_key(master, "shop")
         self.assertIn("already has the access key", self.run_key(master, "add", "shop", exit_status=1).stderr)
-        for status in (0, 1):
-            self.run_key(master, "add", "anonymous", "--bucket", "public", exit_status=status)
-        self.run_key(master, "remove", "anonymous")
-        repeated = {"action": "add", "access_key": "twice", "secret_key": "the-same"}
-        self.assertEqual([self.post_accounts(master, **repeated, force=force).status
-                          for force in (True, True, False)],
-                         [200, 200, 412])
-        self.assertIn("credentials file defines",
-                      self.run_key(master, "remove", "monitor", exit_status=1).stderr)
-        self.assertIn("in the past",
-                      self.run_key(master, "add", "late", "--expires", "2001-01-01", exit_status=2).stderr)
 
-        # An expiry, a rotation and a removal take effect at once.
-        changed = self.expect(self.post_accounts(master, action="update", access_key="shop",
-                                                 expires="2001-01-01"), 200)
-        self.assertNotIn("secret_key", json.loads(changed.body))
+        self.run_key(master, "add", "anonymous", "--bucket", "public")
+        self.run_key(master, "add", "anonymous", "--bucket", "public", exit_status=1)
+        self.run_key(master, "remove", "anonymous")
+
+        addition = {"action": "add", "access_key": "twice", "secret_key": "the-same"}
+        self.expect(self.post_accounts(master, **addition, force=True), 200)
+        self.expect(self.post_accounts(master, **addition, force=True), 200)
+        self.expect(self.post_accounts(master, **addition, force=False), 412)
+
+    def test_an_access_key_of_the_credentials_file_cannot_be_removed(self):
+        master = self.start_store().master
+
+        refusal = self.run_key(master, "remove", "monitor", exit_status=1)
+
+        self.assertIn("credentials file defines", refusal.stderr)
+
+    def test_an_expiry_a_rotation_and_a_removal_take_effect_at_once(self):
+        master = self.start_store().master
+        shop = self.add_key(master, "shop", "--bucket", "invoices", "--expires", "2999-01-31")
+        s3 = endpoint_of(master, account=tuple(shop.split(":")))
+        self.expect(s3.put("/invoices"), 200)
+
+        update = self.post_accounts(master, action="update", access_key="shop", expires="2001-01-01")
+        self.expect(update, 200)
+        self.assertNotIn("secret_key", json.loads(update.body))
         self.assertIn(b"has expired", self.expect(s3.get("/invoices"), 403).body)
         self.assertRegex(self.run_key(master, "list").stdout, "shop +read,write +expired +/invoices/")
+
         rotated = self.add_key(master, "shop", "--rotate", "--expires", "never")
-        self.assertEqual((self.status(master, shop), self.status(master, rotated)), (403, 200))
+        self.assertEqual(self.status(master, shop), 403)
+        self.assertEqual(self.status(master, rotated), 200)
+
         self.run_key(master, "remove", "shop")
         self.assertEqual(self.status(master, rotated), 403)
 
-        # Invalid requests are refused.
-        # These have an unknown member, a string for a list, a tab in the secret key, a number for a date, a
-        # space in the name, an unknown permission, and an unknown action.
-        for mistake in ({"prefix": "/a/"}, {"prefixes": "/a/"}, {"secret_key": "a\tadmin"}, {"expires": 1},
-                        {"access_key": "a b"}, {"permissions": ["all"]}, {"action": "grant"}):
-            self.expect(self.post_accounts(master, **{"action": "add", "access_key": "new", **mistake}), 400)
+    def test_an_invalid_addition_is_refused(self):
+        master = self.start_store().master
+        valid = {"action": "add", "access_key": "new"}
+        mistakes = {
+            "an unknown member": {"prefix": "/a/"},
+            "a string for a list": {"prefixes": "/a/"},
+            "a tab in the secret key": {"secret_key": "a\tadmin"},
+            "a number for a date": {"expires": 1},
+            "a space in the name": {"access_key": "a b"},
+            "an unknown permission": {"permissions": ["all"]},
+            "an unknown action": {"action": "grant"},
+        }
 
-        # Concurrent additions are all kept.
-        with ThreadPoolExecutor(6) as pool:
-            added = list(pool.map(lambda number: self.post_accounts(master, action="add",
-                                                                    access_key=f"user{number}"), range(6)))
-        for account in (json.loads(self.expect(response, 200).body) for response in added):
-            self.assertEqual(self.status(master, "{access_key}:{secret_key}".format(**account)), 200)
+        for case, mistake in mistakes.items():
+            with self.subTest(case):
+                self.expect(self.post_accounts(master, **(valid | mistake)), 400)
 
-        # The admin permission opens no way to the accounts, either by an escaped path (%61 is "a"), or
-        # by the routes that write bucket settings and records.
+        refusal = self.run_key(master, "add", "late", "--expires", "2001-01-01", exit_status=2)
+        self.assertIn("in the past", refusal.stderr)
+
+    def test_concurrent_additions_are_all_kept(self):
+        master = self.start_store().master
+        names = [f"user{number}" for number in range(6)]
+
+        with ThreadPoolExecutor(len(names)) as pool:
+            additions = [pool.submit(self.post_accounts, master, action="add", access_key=name)
+                         for name in names]
+
+        for addition in additions:
+            response = self.expect(addition.result(), 200)
+            user = "{access_key}:{secret_key}".format(**json.loads(response.body))
+            self.assertEqual(self.status(master, user), 200)
+
+    def test_the_admin_permission_opens_no_way_to_the_access_keys(self):
+        master = self.start_store().master
+        self.add_key(master, "shop")
+
         self.assertIn("keys permission", self.run_key(master, "list", user=MONITOR, exit_status=1).stderr)
+        # %61 is an escaped "a". The last four routes write bucket settings and records of the index.
         for method, path in (("POST", "/admin/accounts?discard"), ("PUT", "/%61dmin/accounts"),
                              ("PUT", "/admin/settings/admin?clear"), ("PUT", "/admin/settings-copies"),
                              ("PUT", "/admin/take"), ("DELETE", "/admin/stored/admin/s3/c/admin")):
             self.expect(fetch(method, master.url + path, b"{}", basic(MONITOR)), 403)
 
-        # Even OWNER cannot merge a file without encrypting it, or discard access keys that are readable.
+    def test_even_the_owner_cannot_merge_an_unencrypted_file_or_discard_readable_access_keys(self):
+        master = self.start_store().master
+        self.add_key(master, "shop")
+
         self.expect(fetch("POST", master.url + "/admin/accounts?merge=mirror", b"#", basic(OWNER)), 400)
         self.assertIn("are readable", self.run_key(master, "discard", "--force", exit_status=1).stderr)
 
@@ -152,23 +203,24 @@ class OneMaster(KeysTest, BackupTest):
             response = fetch("POST", cluster.url + "/admin/" + path, b"{}", basic(OWNER))
             self.assertIn(b"needs the cluster secret", self.expect(response, 403).body)
 
-    def test_restore_and_rebuild(self):
+    def test_changes_after_a_backup_survive_a_restore_and_a_rebuild(self):
         cluster = self.start_store()
         gone = self.add_key(cluster.master, "gone")
-        cluster.run_larder("backup", cluster.path("backup"), *self.secret)
+        cluster.run_larder("backup", cluster.path("backup"), *self.secret_options)
         newer = self.add_key(cluster.master, "newer")
         self.run_key(cluster.master, "remove", "gone")
-        self.assert_hidden(cluster, gone, newer, OWNER)
+        self.assert_secret_keys_are_in_no_file(cluster, gone, newer, OWNER)
 
         # A restored index accepts no stored access key until it has been reconciled.
         self.lose_index(cluster)
         self.restore(cluster, cluster.path("backup"))
         cluster.start_master(ready=False)
-        self.assertEqual([self.status(cluster.master, user) for user in (gone, newer, OWNER)],
-                         [503, 503, 200])
+        self.assertEqual(self.status(cluster.master, gone), 503)
+        self.assertEqual(self.status(cluster.master, newer), 503)
+        self.assertEqual(self.status(cluster.master, OWNER), 200)
         wait_for("the volume is up",
                  lambda: b'"state":"up"' in curl("-u", OWNER, cluster.url + "/admin/volumes").body)
-        self.repair(cluster, *self.secret)
+        self.repair(cluster, *self.secret_options)
         self.await_status(cluster.master, newer, 200)
         self.assertEqual(self.status(cluster.master, gone), 403)
 
@@ -176,10 +228,11 @@ class OneMaster(KeysTest, BackupTest):
         cluster.master.stop()
         shutil.rmtree(cluster.path("index"))
         cluster.run_larder("rebuild", "--db", cluster.path("index"), "--replicas", "1", "--subvolumes", "2",
-                           "--volumes", ",".join(cluster.names()), *self.secret)
+                           "--volumes", ",".join(cluster.names()), *self.secret_options)
         cluster.volumes[0].stop()  # The index has a copy, so the keys work without their object.
         cluster.start_master(ready=False)
-        self.assertEqual([self.status(cluster.master, user) for user in (gone, newer)], [403, 200])
+        self.assertEqual(self.status(cluster.master, gone), 403)
+        self.assertEqual(self.status(cluster.master, newer), 200)
 
     def test_a_master_without_any_account_is_not_open(self):
         cluster = self.start_store()
@@ -206,16 +259,21 @@ class OneMaster(KeysTest, BackupTest):
         wait_for_log(cluster.master, "event=clock-trusted")
         self.assertEqual(self.status(cluster.master, app), 200)
 
-    def test_missing_and_changed_secrets(self):
+    def test_a_master_without_its_cluster_secret_or_file_is_not_open(self):
         cluster = self.start_store()
-        app, file = self.add_key(cluster.master, "app"), ["--credentials", self.file]
+        app = self.add_key(cluster.master, "app")
 
         # Without the cluster secret the master serves nobody. Without the file, it still is not open.
         self.restart(cluster)
         self.assertIn(b"without the cluster secret", self.expect(curl(cluster.url + "/key"), 503).body)
-        self.restart(cluster, *self.secret)
+        self.restart(cluster, *self.secret_options)
         self.expect(curl(cluster.url + "/key"), 401)
         self.assertEqual(self.status(cluster.master, app), 200)
+
+    def test_a_changed_cluster_secret_needs_the_previous_one_to_keep_the_access_keys(self):
+        cluster = self.start_store()
+        app = self.add_key(cluster.master, "app")
+        file = ["--credentials", self.file]
 
         def change_secret():
             """Restarts both servers with a new cluster secret, and returns its options."""
@@ -230,7 +288,7 @@ class OneMaster(KeysTest, BackupTest):
         second = change_secret()
         self.assertIn(b"--previous-secret", self.expect(curl("-u", app, cluster.url + "/key"), 503).body)
         self.assertEqual(self.status(cluster.master, OWNER), 200)
-        self.restart(cluster, *file, *second, "--previous-secret", self.secret[1])
+        self.restart(cluster, *file, *second, "--previous-secret", self.secret_options[1])
         self.assertEqual(self.status(cluster.master, app), 200)
         # This event says that the access keys are now encrypted with the new secret.
         wait_for_log(cluster.master, "accounts-resealed")
@@ -268,41 +326,46 @@ class SeveralMasters(KeysTest, MastersTest):
         kept = self.add_key(leader, "kept")
         leader.stop()
         self.await_status(follower, kept, 200)
-        self.assert_hidden(cluster, app, kept)
+        self.assert_secret_keys_are_in_no_file(cluster, app, kept)
 
     def two_masters(self):
         cluster = self.new_masters(masters=2, etcds=1, **self.options())
         return cluster, *cluster.leader_and_follower(OWNER.split(":"))
 
-    def while_lagging(self, follower, change, requests):
-        """Returns the statuses of (method, URL) requests that reach the follower before the change does.
-        `change` returns the account that signs them, if any."""
-        follower.pause()
-        user = change()
-        connections = [http.client.HTTPConnection(urlsplit(url).netloc, timeout=60 * SLOW)
-                       for _, url in requests]
-        for connection, (method, url) in zip(connections, requests):
-            self.addCleanup(connection.close)
-            connection.request(method, urlsplit(url).path, headers=basic(user) if user else {})
-        follower.resume()
-        return [connection.getresponse().status for connection in connections]
+    def send_while_paused(self, method, url, user=None):
+        """Sends a request to a paused master. Returns the connection, on which it responds later."""
+        parts = urlsplit(url)
+        connection = http.client.HTTPConnection(parts.netloc, timeout=60 * SLOW)
+        self.addCleanup(connection.close)
+        connection.request(method, parts.path, headers=basic(user) if user else {})
+        return connection
 
     def test_a_follower_accepts_a_new_key_at_once(self):
+        """The follower is paused, so the requests reach it before it has applied the change."""
         _, leader, follower = self.two_masters()
-        s3_url = "http://127.0.0.1:" + follower.option("--s3")
-        urls = [follower.url + path for path in ("/admin/account", "/admin/buckets/", "/missing")]
-        urls.append(s3_url + "/")
-        for options in ((), ("--rotate",)):
-            statuses = self.while_lagging(follower,
-                                          lambda options=options: self.add_key(leader, "app", *options),
-                                          [("GET", url) for url in urls])
-            self.assertEqual(statuses, [200, 200, 404, 200])
+        expected_statuses = {
+            follower.url + "/admin/account": 200,
+            follower.url + "/admin/buckets/": 200,
+            follower.url + "/missing": 404,
+            "http://127.0.0.1:" + follower.option("--s3") + "/": 200,
+        }
+
+        for options in ([], ["--rotate"]):
+            follower.pause()
+            app = self.add_key(leader, "app", *options)
+            waiting = {url: self.send_while_paused("GET", url, app) for url in expected_statuses}
+            follower.resume()
+
+            for url, status in expected_statuses.items():
+                self.assertEqual(waiting[url].getresponse().status, status, url)
         self.assertEqual(self.status(follower, "app:wrong"), 403)
 
-        def publish():
-            self.run_key(leader, "add", "anonymous", "--prefix", "/", "--permissions", "read")
-
-        self.assertEqual(self.while_lagging(follower, publish, [("GET", follower.url + "/missing")]), [404])
+        # The same holds for public access, without which the status would be 401.
+        follower.pause()
+        self.run_key(leader, "add", "anonymous", "--prefix", "/", "--permissions", "read")
+        anonymous = self.send_while_paused("GET", follower.url + "/missing")
+        follower.resume()
+        self.assertEqual(anonymous.getresponse().status, 404)
 
     def test_a_follower_gives_no_ticket_to_a_removed_key(self):
         """A ticket is the signature in the URL of a redirect, with which the leader would accept the
@@ -314,24 +377,30 @@ class SeveralMasters(KeysTest, MastersTest):
         # respond without catching up.
         self.expect(curl("-u", former, follower.url + "/%61dmin/keys?stale&avoid=x"), 404)
 
-        def remove():
-            self.run_key(leader, "remove", "former")
-            return former
+        # These requests reach the follower before it has applied the removal.
+        requests = [("POST", "/admin/accounts"), ("POST", "/admin/repair"), ("POST", "/%61dmin/accounts"),
+                    ("POST", "/admin/confirm-cloc%6b"), ("GET", "/admin/accounts"), ("GET", "/admin/keys")]
+        follower.pause()
+        self.run_key(leader, "remove", "former")
+        waiting = [self.send_while_paused(method, follower.url + path, former) for method, path in requests]
+        follower.resume()
 
-        requests = [("POST", follower.url + path) for path in (
-            "/admin/accounts", "/admin/repair", "/%61dmin/accounts", "/admin/confirm-cloc%6b")]
-        requests += [("GET", follower.url + path) for path in ("/admin/accounts", "/admin/keys")]
-        self.assertLessEqual(set(self.while_lagging(follower, remove, requests)), {403, 503})
+        for connection in waiting:
+            self.assertIn(connection.getresponse().status, (403, 503))
 
 
 class SeveralShards(KeysTest, ShardsTest):
     def test_every_shard_has_the_keys(self):
         store = self.new_store(Guarded, **self.options())
-        users = [self.add_key(store.master, "early")]
+        early = self.add_key(store.master, "early")
         with racing():  # The shard must have the access keys as soon as it has joined.
             second = store.join([*store.master_options, "--s3", str(free_port())])
-        users += [self.add_key(master, master.name) for master in store.shards]
+        added_at_each_shard = [self.add_key(master, master.name) for master in store.shards]
+        self.assertEqual(len(added_at_each_shard), 2)
         for master in store.shards:
-            self.assertEqual([self.status(master, user) for user in users], [200] * 3)
+            for user in (early, *added_at_each_shard):
+                self.assertEqual(self.status(master, user), 200)
+
         self.run_key(second, "remove", "early")
-        self.assertEqual([self.status(master, users[0]) for master in store.shards], [403] * 2)
+        for master in store.shards:
+            self.assertEqual(self.status(master, early), 403)
