@@ -1,8 +1,9 @@
 """Temporary access keys: what STS refuses, what a session may do, and how it follows its parent.
 
-assume_role() sends AssumeRole to the Security Token Service (STS). Session.of(parent) returns an S3 client with the
-resulting temporary access key, and but() returns a copy with one part changed. `self.s3` is root's client,
-and `expires=` makes a request presigned.
+The Security Token Service (STS) issues a session: a temporary access key, its secret key and a token. The
+"parent" is the permanent access key that has asked for it. Session.of(parent) returns an S3 client for a new
+session, and but() returns a copy with one part changed. In a request, `expires=` makes a presigned URL, and
+other keywords go into the query.
 
 A session is not stored. Its token is the base64 of "1 EXPIRES PARENT", a newline and its policy. Its secret
 key is derived from the token and the parent's secret key, which forge() does without a master.
@@ -28,190 +29,283 @@ from shards import ShardsTest
 from waiting import wait_for, wait_for_log
 
 ARN = "arn:aws:s3:::"
-CREDENTIALS = ("%s %s keys,metrics\n%s %s read,write /home/ann/\n%s %s read\nanonymous - read /public/\n"
-               % (*ROOT, *ANN, *READER))
-SECONDS_MIN, SECONDS_MAX = 900, 604800  # These are the limits of DurationSeconds.
-POLICY_BYTES_MAX, BODY_BYTES_MAX = 2048, 16384
+# An account, such as ROOT, is a pair of an access key and its secret key.
+CREDENTIALS = f"""\
+{" ".join(ROOT)} keys,metrics
+{" ".join(ANN)} read,write /home/ann/
+{" ".join(READER)} read
+anonymous - read /public/
+"""
+ROOT_ACCESS_KEY, ROOT_SECRET_KEY = ROOT
+SECONDS_MIN = 900  # These two are the limits of DurationSeconds.
+SECONDS_MAX = 604800
+POLICY_BYTES_MAX = 2048
+BODY_BYTES_MAX = 16384
+
+ALLOW_ALL = statement("s3:*", "*")
+LONGEST_POLICY = policy(ALLOW_ALL).ljust(POLICY_BYTES_MAX)
+DENY_ANN_READING = policy(
+    statement("s3:GetObject", ARN + "home/*", "Deny", Principal={"AWS": "ann"})).encode()
+OPEN_TAG = {"x-amz-tagging": "open=yes"}
+READ_IF_TAGGED_OPEN = statement("s3:GetObject", "*",
+                                Condition={"StringEquals": {"s3:ExistingObjectTag/open": "yes"}})
+
+
+def store_options(secret):
+    """Returns the options of a store with an S3 endpoint, CREDENTIALS and this cluster secret."""
+    return with_endpoint("--credentials", file_with(CREDENTIALS), *secret.options, volumes=1,
+                         volume_options=secret.options)
 
 
 def post_form(session, bucket, name):
     """Uploads `name` with an HTML form that the session has signed."""
-    rules = b64(json.dumps({"expiration": "2100-01-01T00:00:00Z", "conditions": [
-        {"bucket": bucket[1:]}, {"key": name}, {"x-amz-security-token": session.token}]}).encode())
-    fields = {"key": name, "AWSAccessKeyId": session.key, "x-amz-security-token": session.token,
-              "policy": rules, "signature": b64(hmac.digest(session.secret.encode(), rules.encode(), "sha1"))}
-    words = [word for field in fields.items() for word in ("--form-string", "=".join(field))]
-    return curl(*words, "-F", "file=@-", f"http://{session.host}{bucket}", data=b"value")
+    conditions = [{"bucket": bucket.removeprefix("/")}, {"key": name},
+                  {"x-amz-security-token": session.token}]
+    form_policy = b64(json.dumps({"expiration": "2100-01-01T00:00:00Z", "conditions": conditions}).encode())
+    signature = b64(hmac.digest(session.secret.encode(), form_policy.encode(), "sha1"))
+    return curl("--form-string", f"key={name}",
+                "--form-string", f"AWSAccessKeyId={session.key}",
+                "--form-string", f"x-amz-security-token={session.token}",
+                "--form-string", f"policy={form_policy}",
+                "--form-string", f"signature={signature}",
+                "-F", "file=@-", f"http://{session.host}{bucket}", data=b"value")
 
 
-class SessionTest(S3Test):
-    def options(self, *more):
-        secret = self.secret = Secret().options
-        return with_endpoint("--credentials", file_with(CREDENTIALS), *secret, *more, volumes=1,
-                             volume_options=secret)
-
-    def sts_refused(self, answer, status, code, message=""):
-        self.assertEqual(text(self.expect(answer, status), "Error/Code"), code, answer)
-        self.assertIn(message, text(answer, "Error/Message"))
-        self.assertEqual(text(answer, "RequestId"), answer.headers["x-amz-request-id"])
-
-
-class OneMaster(SessionTest):
-    def start_store(self, *more):
-        cluster = self.new_cluster(**self.options(*more))
+class OneMaster(S3Test):
+    def start_store(self):
+        """Starts a store with CREDENTIALS. `self.s3` becomes root's client, and `self.bucket` the path of an
+        empty bucket, with a leading slash."""
+        cluster = self.new_cluster(**store_options(Secret()))
         self.use_new_bucket(cluster.master, account=ROOT)
         return cluster
 
-    def test_what_sts_refuses(self):
-        cluster = self.start_store()
-        s3, everything = for_sts(self.s3), statement("s3:*", "*")
-        longest = policy(everything).ljust(POLICY_BYTES_MAX)
+    def assert_sts_error(self, response, status, code, message=""):
+        self.expect(response, status)
+        self.assertEqual(text(response, "Error/Code"), code, response)
+        self.assertIn(message, text(response, "Error/Message"))
+        self.assertEqual(text(response, "RequestId"), response.headers["x-amz-request-id"])
 
-        # These requests are valid.
-        for good in ({"DurationSeconds": SECONDS_MIN}, {"DurationSeconds": SECONDS_MAX},
-                     {"Action": "GetSessionToken"}, {"Policy": longest},
-                     {"Version": "2011-06-15", "RoleArn": "r", "RoleSessionName": "n", "ExternalId": "e",
-                      "SourceIdentity": "s", "Tags.member.1.Key": "k", "TransitiveTagKeys.member.1": "k"}):
-            session = Session.of(s3, **good)
-            self.ok(session.get(self.bucket))
-            self.ok(session.get(self.bucket, expires=60))
-        self.ok(s3.post("/", Action="GetSessionToken"))
+    def assert_denied_by_session_policy(self, response):
+        self.assert_s3_error(response, 403, "AccessDenied")
+        self.assertIn("policy of this temporary access key", text(response, "Message"))
 
-        # Invalid parameters, policies and actions are refused.
-        for seconds in (899, 604801, "", "-1", "1h", 2 ** 64 + 3600):
-            self.sts_refused(assume_role(s3, DurationSeconds=seconds), 400, "InvalidArgument", "DurationSeconds")
-        # These parameters are unsupported or misspelled.
+    def test_valid_parameters_give_a_working_session(self):
+        self.start_store()
+        cases = {
+            "the shortest duration": {"DurationSeconds": SECONDS_MIN},
+            "the longest duration": {"DurationSeconds": SECONDS_MAX},
+            "GetSessionToken": {"Action": "GetSessionToken"},
+            "the longest policy": {"Policy": LONGEST_POLICY},
+            "other parameters of AWS": {
+                "Version": "2011-06-15", "RoleArn": "r", "RoleSessionName": "n", "ExternalId": "e",
+                "SourceIdentity": "s", "Tags.member.1.Key": "k", "TransitiveTagKeys.member.1": "k"},
+        }
+        for case, parameters in cases.items():
+            with self.subTest(case):
+                session = Session.of(self.s3, **parameters)
+                self.ok(session.get(self.bucket))
+                self.ok(session.get(self.bucket, expires=60))
+
+    def test_the_action_may_be_in_the_query(self):
+        self.start_store()
+        self.ok(for_sts(self.s3).post("/", Action="GetSessionToken"))
+
+    def test_an_invalid_duration_is_refused(self):
+        self.start_store()
+        wraps_to_an_hour = 2 ** 64 + 3600
+        for seconds in (SECONDS_MIN - 1, SECONDS_MAX + 1, "", "-1", "1h", wraps_to_an_hour):
+            response = assume_role(self.s3, DurationSeconds=seconds)
+            self.assert_sts_error(response, 400, "InvalidArgument", "DurationSeconds")
+
+    def test_an_unsupported_or_misspelled_parameter_is_named(self):
+        self.start_store()
         for name in ("PolicyArns.member.1.arn", "SerialNumber", "TokenCode", "policy", "Policy.1"):
-            self.sts_refused(assume_role(s3, **{name: "x"}), 400, "InvalidArgument", f"'{name}'")
-        # These are repeated, badly encoded, or have a name that needs escaping in the XML of the error.
-        for more, name in ((b"Policy=a&Policy=b", "Policy"), (b"RoleArn=a&RoleArn=a", "RoleArn"),
-                           (b"Policy=%zz", "Policy"), (b"Policy=a%00", "Policy"), (b"<a>\1\xff=1", "<a>")):
-            self.sts_refused(s3.post("/", b"Action=AssumeRole&" + more, FORM), 400, "InvalidArgument",
-                             f"'{name}'")
-        # After the empty, malformed and oversized policies come a Principal, misspelled actions and resources
-        # without an ARN, a statement without a resource, and an unknown condition key.
-        for bad in ("", "{", policy(), longest + " ", policy({**everything, "Principal": "*"}),
-                    policy(statement("s3:GetObjekt", "*", "Deny")),
-                    policy(statement("s3:*", "bucket/*", "Deny")),
-                    policy({"Effect": "Allow", "NotAction": "s3:PutObjekt", "Resource": "*"}),
-                    policy({"Effect": "Allow", "Action": "s3:*", "NotResource": "bucket/*"}),
-                    policy({"Effect": "Allow", "Action": "kms:Decrypt"}),
-                    policy({**everything, "Condition": {"Bool": {"aws:Unknown": "true"}}})):
-            self.sts_refused(assume_role(s3, Policy=bad), 400, "MalformedPolicyDocument")
-        self.sts_refused(assume_role(s3, RoleArn="x" * BODY_BYTES_MAX), 400, "MaxMessageLengthExceeded")
-        self.sts_refused(assume_role(s3, Action="GetFederationToken"), 501, "NotImplemented")
+            response = assume_role(self.s3, **{name: "x"})
+            self.assert_sts_error(response, 400, "InvalidArgument", f"'{name}'")
 
-        # The request must have a permanent access key's signature in its header, which must cover the body.
-        body = b"Action=AssumeRole"
-        for claimed in ("UNSIGNED-PAYLOAD", sha256(b"other")):
-            answer = s3.post("/", body, {**FORM, "x-amz-content-sha256": claimed})
-            self.sts_refused(answer, 400, "XAmzContentSHA256Mismatch")
+    def test_a_malformed_parameter_is_named(self):
+        self.start_store()
+        cases = {
+            "repeated with another value": (b"Policy=a&Policy=b", "'Policy'"),
+            "repeated with the same value": (b"RoleArn=a&RoleArn=a", "'RoleArn'"),
+            "an invalid escape": (b"Policy=%zz", "'Policy'"),
+            "a null byte": (b"Policy=a%00", "'Policy'"),
+            "a name that needs escaping in XML": (b"<a>\1\xff=1", "'<a>'"),
+        }
+        for case, (parameters, message) in cases.items():
+            with self.subTest(case):
+                response = for_sts(self.s3).post("/", b"Action=AssumeRole&" + parameters, FORM)
+                self.assert_sts_error(response, 400, "InvalidArgument", message)
+
+    def test_an_invalid_policy_is_refused(self):
+        self.start_store()
+        cases = {
+            "empty": "",
+            "not JSON": "{",
+            "no statement": policy(),
+            "one byte too long": LONGEST_POLICY + " ",
+            "a Principal": policy({**ALLOW_ALL, "Principal": "*"}),
+            "a Deny with a misspelled action": policy(statement("s3:GetObjekt", "*", "Deny")),
+            "a Deny whose resource is no ARN": policy(statement("s3:*", "bucket/*", "Deny")),
+            "a misspelled NotAction":
+                policy({"Effect": "Allow", "NotAction": "s3:PutObjekt", "Resource": "*"}),
+            "a NotResource that is no ARN":
+                policy({"Effect": "Allow", "Action": "s3:*", "NotResource": "bucket/*"}),
+            "no resource": policy({"Effect": "Allow", "Action": "kms:Decrypt"}),
+            "an unknown condition key": policy({**ALLOW_ALL, "Condition": {"Bool": {"aws:Unknown": "true"}}}),
+        }
+        for case, document in cases.items():
+            with self.subTest(case):
+                self.assert_sts_error(assume_role(self.s3, Policy=document), 400, "MalformedPolicyDocument")
+
+    def test_an_oversized_request_is_refused(self):
+        self.start_store()
+        response = assume_role(self.s3, RoleArn="x" * BODY_BYTES_MAX)
+        self.assert_sts_error(response, 400, "MaxMessageLengthExceeded")
+
+    def test_get_federation_token_is_not_implemented(self):
+        self.start_store()
+        self.assert_sts_error(assume_role(self.s3, Action="GetFederationToken"), 501, "NotImplemented")
+
+    def test_the_signature_must_cover_the_body(self):
+        self.start_store()
+        for claimed_hash in ("UNSIGNED-PAYLOAD", sha256(b"other")):
+            headers = {**FORM, "x-amz-content-sha256": claimed_hash}
+            response = for_sts(self.s3).post("/", b"Action=AssumeRole", headers)
+            self.assert_sts_error(response, 400, "XAmzContentSHA256Mismatch")
+
+    def test_a_permanent_access_key_must_sign_in_the_header(self):
+        cluster = self.start_store()
         anonymous = endpoint_of(cluster.master)
-        self.sts_refused(assume_role(anonymous), 403, "AccessDenied")
-        self.sts_refused(assume_role(Session.of(s3)), 403, "AccessDenied")
-        self.sts_refused(s3.post("/", body, FORM, expires=60), 403, "AccessDenied")
-        self.sts_refused(assume_role(S3(s3.port, (ROOT[0], "wrong"))), 403, "SignatureDoesNotMatch")
-        self.expect(anonymous.post("/", body, {**FORM, **basic(":".join(ROOT))}), 403)
+        body = b"Action=AssumeRole"
 
-    def test_the_callers_identity_is_a_principal(self):
+        with self.subTest("no signature"):
+            self.assert_sts_error(assume_role(anonymous), 403, "AccessDenied")
+        with self.subTest("a session's signature"):
+            self.assert_sts_error(assume_role(Session.of(self.s3)), 403, "AccessDenied")
+        with self.subTest("a presigned URL"):
+            self.assert_sts_error(for_sts(self.s3).post("/", body, FORM, expires=60), 403, "AccessDenied")
+        with self.subTest("a wrong secret key"):
+            impostor = S3(self.s3.port, (ROOT_ACCESS_KEY, "wrong"))
+            self.assert_sts_error(assume_role(impostor), 403, "SignatureDoesNotMatch")
+        with self.subTest("basic authentication"):
+            self.expect(anonymous.post("/", body, {**FORM, **basic(":".join(ROOT))}), 403)
+        with self.subTest("a signature for the service S3"):
+            self.assert_sts_error(self.s3.post("/", body, FORM), 403, "AccessDenied", "'sts'")
+
+    def test_only_the_arn_of_a_permanent_access_key_can_be_a_principal(self):
         master = self.start_store().master
-        root, reader = endpoint_of(master, account=ROOT), endpoint_of(master, account=READER)
-        self.ok(root.put("/named"))
+        reader = endpoint_of(master, account=READER)
+        ann = endpoint_of(master, account=ANN)
+        self.ok(self.s3.put("/named"))
 
-        def allow(client):
-            """Sets a bucket policy that lets the client's ARN write, and returns the response."""
-            arn = text(assume_role(client, Action="GetCallerIdentity"), "GetCallerIdentityResult/Arn")
+        def put_policy_that_lets_write(client):
+            identity = assume_role(client, Action="GetCallerIdentity")
+            arn = text(identity, "GetCallerIdentityResult/Arn")
             rule = statement("s3:PutObject", "arn:aws:s3:::named/*", Principal={"AWS": arn})
-            return root.put("/named", policy(rule).encode(), policy="")
+            return self.s3.put("/named", policy(rule).encode(), policy="")
 
-        # A bucket's policy cannot name a session, but it can name a permanent access key.
-        self.assertIn("temporary access key", text(self.expect(allow(Session.of(reader)), 400), "Message"))
+        refusal = put_policy_that_lets_write(Session.of(reader))
+        self.expect(refusal, 400)
+        self.assertIn("temporary access key", text(refusal, "Message"))
         self.expect(reader.put("/named/a", b"v"), 403)
 
-        self.expect(allow(reader), 204)
+        self.expect(put_policy_that_lets_write(reader), 204)
         self.ok(reader.put("/named/a", b"v"))
-        self.expect(endpoint_of(master, account=ANN).put("/named/a", b"v"), 403)
+        self.expect(ann.put("/named/a", b"v"), 403)
 
-    def test_the_callers_identity(self):
-        master, action = self.start_store().master, "GetCallerIdentity"
+    def test_get_caller_identity_needs_a_valid_signature_but_no_permission(self):
+        master = self.start_store().master
+        action = "GetCallerIdentity"
         reader = endpoint_of(master, account=READER)
         session = Session.of(reader, Policy=policy(statement("s3:*", "*", "Deny")))
+
         for client, arn in ((reader, "arn:aws:iam::000000000000:user/reader"),
                             (session, "arn:aws:sts::000000000000:assumed-role/larder/" + session.key)):
             response = self.ok(assume_role(client, Action=action))
-            self.assertEqual(text(response, action + "Result/Arn"), arn)
-            self.assertEqual(text(response, action + "Result/Account"), "000000000000")
+            self.assertEqual(text(response, "GetCallerIdentityResult/Arn"), arn)
+            self.assertEqual(text(response, "GetCallerIdentityResult/Account"), "000000000000")
 
-        self.sts_refused(assume_role(endpoint_of(master), Action=action), 403, "AccessDenied")
-        self.sts_refused(assume_role(session.but(secret="wrong"), Action=action), 403, "SignatureDoesNotMatch")
+        anonymous = endpoint_of(master)
+        self.assert_sts_error(assume_role(anonymous, Action=action), 403, "AccessDenied")
+        impostor = session.but(secret="wrong")
+        self.assert_sts_error(assume_role(impostor, Action=action), 403, "SignatureDoesNotMatch")
 
-    def test_sts_needs_its_own_signature_and_accepts_a_byte_order_mark(self):
+    def test_a_policy_may_begin_with_a_byte_order_mark(self):
         self.start_store()
-        with self.subTest("a signature for S3"):
-            self.sts_refused(self.s3.post("/", b"Action=AssumeRole", FORM), 403, "AccessDenied", "'sts'")
         session = Session.of(self.s3, Policy="\ufeff" + policy(statement("s3:ListBucket", "*")))
+
         self.ok(session.get(self.bucket))
         self.assert_s3_error(session.put(self.bucket + "/a", b"x"), 403, "AccessDenied")
 
-    def test_sharing_and_extra_actions(self):
+    def test_a_session_can_share_only_an_object_that_it_may_read(self):
         cluster = self.start_store()
-        path, public = self.bucket + "/a", {"x-amz-acl": "public-read"}
-        self.ok(self.s3.put(path, b"value", {"x-amz-tagging": "open=yes"}))
-        self.ok(self.s3.put(self.bucket + "/closed", b"value"))
+        anonymous = endpoint_of(cluster.master)
+        tagged = self.bucket + "/a"
+        untagged = self.bucket + "/closed"
+        self.ok(self.s3.put(tagged, b"value", OPEN_TAG))
+        self.ok(self.s3.put(untagged, b"value"))
         writing = statement("s3:Put*", "*")
-        tagged = Session.of(self.s3, Policy=policy(writing, statement(
-            "s3:GetObject", "*", Condition={"StringEquals": {"s3:ExistingObjectTag/open": "yes"}})))
-        writer = Session.of(self.s3, Policy=policy(writing))
+        reads_tagged = Session.of(self.s3, Policy=policy(writing, READ_IF_TAGGED_OPEN))
+        reads_nothing = Session.of(self.s3, Policy=policy(writing))
+
+        def set_acl(session, path, acl):
+            return session.put(path, None, {"x-amz-acl": acl}, acl="")
+
+        self.assert_denied_by_session_policy(set_acl(reads_nothing, tagged, "public-read"))
+        self.assert_denied_by_session_policy(set_acl(reads_tagged, untagged, "public-read"))
+
+        # Making an object private shares nothing, so it needs no permission to read.
+        self.ok(set_acl(reads_nothing, tagged, "private"))
+        self.expect(anonymous.get(tagged), 403)
+
+        self.ok(set_acl(reads_tagged, tagged, "public-read"))
+        self.ok(anonymous.get(tagged))
+
+    def test_a_request_that_implies_a_second_action_needs_that_action(self):
+        self.start_store()
         creator = Session.of(self.s3, Policy=policy(statement(["s3:PutObject", "s3:CreateBucket"], "*")))
         tags = (b"<CreateBucketConfiguration><Tags><Tag><Key>k</Key><Value>v</Value></Tag></Tags>"
                 b"</CreateBucketConfiguration>")
 
-        # A session cannot share an object that it may not read, or use a header that needs another action.
-        for case, answer in enumerate((
-                writer.put(path, None, public, acl=""),
-                tagged.put(self.bucket + "/closed", None, public, acl=""),
-                creator.put(self.bucket + "/b", b"x", {"x-amz-grant-read": 'id="ann"'}),
-                creator.put("/new", tags),
-                creator.put("/new", None, {"x-amz-bucket-object-lock-enabled": "true"}))):
-            with self.subTest(case):
-                self.assert_s3_error(answer, 403, "AccessDenied")
-                self.assertIn("policy of this temporary access key", text(answer, "Message"))
+        with self.subTest("an object with an ACL"):
+            response = creator.put(self.bucket + "/b", b"x", {"x-amz-grant-read": 'id="ann"'})
+            self.assert_denied_by_session_policy(response)
+        with self.subTest("a bucket with tags"):
+            self.assert_denied_by_session_policy(creator.put("/new", tags))
+        with self.subTest("a bucket with Object Lock"):
+            response = creator.put("/new", None, {"x-amz-bucket-object-lock-enabled": "true"})
+            self.assert_denied_by_session_policy(response)
 
-        # It can make an object private, and can share an object that it may read.
-        self.ok(writer.put(path, None, {"x-amz-acl": "private"}, acl=""))
-        self.expect(endpoint_of(cluster.master).get(path), 403)
-        self.ok(tagged.put(path, None, public, acl=""))
-        self.ok(endpoint_of(cluster.master).get(path))
-
-    def test_tags_that_cannot_be_looked_up(self):
-        cluster = self.start_store()
-        path, writing = self.bucket + "/a", statement("s3:PutObject", "*")
-        self.ok(self.s3.put(path, b"value", {"x-amz-tagging": "open=yes"}))
-        tagged = Session.of(self.s3, Policy=policy(writing, statement(
-            "s3:GetObject", "*", Condition={"StringEquals": {"s3:ExistingObjectTag/open": "yes"}})))
-        self.ok(tagged.get(path))
+    def test_unreadable_tags_give_503_only_if_the_policy_depends_on_them(self):
+        secret = Secret()
+        cluster = self.new_cluster(**store_options(secret))
+        self.use_new_bucket(cluster.master, account=ROOT)
+        path = self.bucket + "/a"
+        self.ok(self.s3.put(path, b"value", OPEN_TAG))
+        writing = statement("s3:PutObject", "*")
+        reads_tagged = Session.of(self.s3, Policy=policy(writing, READ_IF_TAGGED_OPEN))
+        self.ok(reads_tagged.get(path))
 
         # The index must lack the object's tags, so that the master has to ask the volume server for them.
         cluster.master.stop()
         shutil.rmtree(cluster.path("index"))
-        os.truncate(*files_of(cluster, path), 0)  # The rebuild then records no metadata for it.
+        [replica] = files_of(cluster, path)
+        os.truncate(replica, 0)  # The rebuild then records no metadata for it.
         cluster.run_larder("rebuild", "--db", cluster.path("index"), "--replicas", "1", "--subvolumes", "2",
-                           "--volumes", ",".join(cluster.names()), *self.secret, exit_status=1)
+                           "--volumes", ",".join(cluster.names()), *secret.options, exit_status=1)
         cluster.start_master()
         self.ok(self.s3.put(self.bucket + "/other", b"x"))
-
-        # A policy that depends on tags gets 503 while the tags cannot be read.
         cluster.volumes[0].stop()
-        for case, answer in enumerate((tagged.get(path), tagged.copy(path, self.bucket + "/copy"))):
-            with self.subTest(case):
-                self.expect(answer, 503)
 
-        # A policy that does not depend on them is still decided.
-        writer = Session.of(self.s3, Policy=policy(writing))
-        self.expect(writer.get(path), 403)
-        self.expect(writer.copy(path, self.bucket + "/copy"), 403)
+        self.expect(reads_tagged.get(path), 503)
+        self.expect(reads_tagged.copy(path, self.bucket + "/copy"), 503)
 
-    def test_a_bucket_policy_gives_more_than_the_permissions(self):
+        reads_nothing = Session.of(self.s3, Policy=policy(writing))
+        self.expect(reads_nothing.get(path), 403)
+        self.expect(reads_nothing.copy(path, self.bucket + "/copy"), 403)
+
+    def test_a_session_inherits_what_a_bucket_policy_gives_its_parent(self):
         self.start_store()
         bucket = ARN + self.bucket[1:]
         document = policy(statement("s3:*", [bucket, bucket + "/*"], Principal={"AWS": "ann"})).encode()
@@ -224,39 +318,52 @@ class OneMaster(SessionTest):
         self.expect(narrow.put("/new"), 403)
         self.ok(Session.of(self.s3).put("/new"))
 
-    def test_errors_name_the_token(self):
+    def test_a_request_without_its_token_is_told_the_variable(self):
         self.start_store()
-        session, other = Session.of(self.s3), Session.of(self.s3, DurationSeconds=900)
+        session = Session.of(self.s3)
 
-        # A request without its token is told which variable is missing.
-        missing = S3(session.port, session.account).get(self.bucket)
-        self.assert_s3_error(missing, 403, "InvalidAccessKeyId")
-        self.assertIn("AWS_SESSION_TOKEN", text(missing, "Message"))
+        response = S3(session.port, session.account).get(self.bucket)
 
-        # A wrong token gets the same advice, and the message does not reveal whether the parent exists.
+        self.assert_s3_error(response, 403, "InvalidAccessKeyId")
+        self.assertIn("AWS_SESSION_TOKEN", text(response, "Message"))
+
+    def test_the_error_for_a_wrong_token_does_not_reveal_whether_the_parent_exists(self):
+        self.start_store()
+        session = Session.of(self.s3)
+        wrong_tokens = {
+            "truncated": session.token[:7],
+            "of another session": Session.of(self.s3, DurationSeconds=SECONDS_MIN).token,
+            "of a parent that exists": b64(b"1 4000000000 ann\n"),
+            "of an unknown parent": b64(b"1 4000000000 bob\n"),
+        }
+
         messages = set()
-        # The last two tokens name the parent "ann", who exists, and "bob", who does not.
-        for token in (session.token[:7], other.token, b64(b"1 4000000000 ann\n"), b64(b"1 4000000000 bob\n")):
-            bad = session.but(token=token)
-            for answer in (bad.get(self.bucket), bad.get(self.bucket, expires=60),
-                           post_form(bad, self.bucket, "form")):
-                self.assert_s3_error(answer, 403, "SignatureDoesNotMatch")
-                self.assertIn("AWS_SESSION_TOKEN", text(answer, "Message"))
-                messages.add(text(answer, "Message"))
+        for case, token in wrong_tokens.items():
+            client = session.but(token=token)
+            signed = client.get(self.bucket)
+            presigned = client.get(self.bucket, expires=60)
+            form = post_form(client, self.bucket, "form")
+            for response in (signed, presigned, form):
+                self.assert_s3_error(response, 403, "SignatureDoesNotMatch")
+                self.assertIn("AWS_SESSION_TOKEN", text(response, "Message"), case)
+                messages.add(text(response, "Message"))
+
         self.assertEqual(len(messages), 2, "one for forms and one for other requests, whoever the parent is")
 
-    def test_a_store_without_credentials(self):
+    def test_a_store_without_credentials_issues_no_session(self):
         self.start_s3_store(volumes=1)
-        self.sts_refused(assume_role(self.s3), 501, "NotImplemented", "--credentials")
+        self.assert_sts_error(assume_role(self.s3), 501, "NotImplemented", "--credentials")
         self.ok(assume_role(self.s3, Action="GetCallerIdentity"))
 
-    def test_a_policy_for_one_table(self):
+    def test_a_policy_confines_a_session_to_the_folder_of_one_table(self):
         self.start_store()
-        bucket, name = self.bucket, self.bucket[1:]
+        bucket = self.bucket
+        name = bucket.removeprefix("/")
         self.ok(self.s3.put("/other"))
         for key in ("/t/a", "/t/secret", "/u/a"):
             self.ok(self.s3.put(bucket + key, b"value"))
-        self.ok(self.s3.put(bucket + "/tagged", b"value", {"x-amz-tagging": "open=yes"}))
+        self.ok(self.s3.put(bucket + "/tagged", b"value", OPEN_TAG))
+
         # The unknown action and the parts for KMS must not make the policy invalid.
         table = policy(
             statement(["s3:GetObject*", "s3:PutObject", "s3:DeleteObject*", "s3:Unknown"],
@@ -264,13 +371,13 @@ class OneMaster(SessionTest):
             statement("s3:ListBucket", ARN + name, Condition={"StringLike": {"s3:prefix": "t/*"}}),
             statement("s3:GetBucketLocation", ARN + name),
             statement("kms:Decrypt", "*", Condition={"StringLike": {"kms:ViaService": "s3.*"}}),
-            statement("s3:GetObject", "*", Condition={"StringEquals": {"s3:ExistingObjectTag/open": "yes"}}),
+            READ_IF_TAGGED_OPEN,
             statement(["s3:GetObject", "s3:DeleteObject"], ARN + name + "/t/secret", "Deny"))
         session = Session.of(self.s3, Policy=table)
-        # A bucket's policy cannot add to the session's.
-        self.expect(self.s3.put(bucket,
-                                policy(statement("s3:*", ARN + name + "/u/*", Principal="*")).encode(),
-                                policy=""), 204)
+
+        # The bucket's policy opens u/ to everyone, which must not add to the session's policy.
+        open_to_everyone = policy(statement("s3:*", ARN + name + "/u/*", Principal="*"))
+        self.expect(self.s3.put(bucket, open_to_everyone.encode(), policy=""), 204)
 
         # The session can use the folder t/, and can read the tagged object.
         self.assertEqual(self.ok(session.get(bucket + "/t/a")).body, b"value")
@@ -282,81 +389,120 @@ class OneMaster(SessionTest):
         upload = text(self.ok(session.post(bucket + "/t/parts", uploads="")), "UploadId")
         self.ok(session.put(bucket + "/t/parts", b"part", uploadId=upload, partNumber=1))
 
-        # Everything else is refused.
-        foreign = self.begin_multipart(bucket + "/u/parts", [b"part"])
-        for answer in (session.get(bucket + "/u/a"), session.get(bucket + "/u/missing"),
-                       session.get(bucket + "/t/secret"),
-                       session.get(bucket + "/t/secret", versionId="null"),
-                       session.delete(bucket + "/t/secret", versionId="null"),
-                       session.get(bucket), session.get(bucket, prefix="u/"),
-                       session.put(bucket + "/u/b", b"x"),
-                       session.copy(bucket + "/u/a", bucket + "/t/b"),
-                       session.copy(bucket + "/t/a", bucket + "/u/b"),
-                       session.copy(bucket + "/u/a", bucket + "/t/parts", uploadId=upload, partNumber=2),
-                       session.post(bucket + "/u/parts", uploads=""),
-                       session.put(bucket + "/u/parts", b"x", uploadId=foreign, partNumber=1),
-                       session.complete(bucket + "/u/parts", foreign, [b"part"])):
-            self.assert_s3_error(answer, 403, "AccessDenied")
-            self.assertIn("policy of this temporary access key", text(answer, "Message"))
+        # It cannot read or delete t/secret, even by its version.
+        assert_denied = self.assert_denied_by_session_policy
+        assert_denied(session.get(bucket + "/t/secret"))
+        assert_denied(session.get(bucket + "/t/secret", versionId="null"))
+        assert_denied(session.delete(bucket + "/t/secret", versionId="null"))
 
-        # A new session can finish the upload, and a batch deletes only what the policy allows.
-        self.ok(Session.of(self.s3, Policy=table).complete(bucket + "/t/parts", upload, [b"part"]))
+        # It cannot read, list or write outside t/.
+        assert_denied(session.get(bucket + "/u/a"))
+        assert_denied(session.get(bucket + "/u/missing"))
+        assert_denied(session.get(bucket))
+        assert_denied(session.get(bucket, prefix="u/"))
+        assert_denied(session.put(bucket + "/u/b", b"x"))
+
+        # It cannot copy from or to u/.
+        assert_denied(session.copy(bucket + "/u/a", bucket + "/t/b"))
+        assert_denied(session.copy(bucket + "/t/a", bucket + "/u/b"))
+        assert_denied(session.copy(bucket + "/u/a", bucket + "/t/parts", uploadId=upload, partNumber=2))
+
+        # It cannot begin a multipart upload in u/, or continue one that root has begun.
+        roots_upload = self.begin_multipart(bucket + "/u/parts", [b"part"])
+        assert_denied(session.post(bucket + "/u/parts", uploads=""))
+        assert_denied(session.put(bucket + "/u/parts", b"x", uploadId=roots_upload, partNumber=1))
+        assert_denied(session.complete(bucket + "/u/parts", roots_upload, [b"part"]))
+
+        # A new session can finish the first session's upload.
+        renewed = Session.of(self.s3, Policy=table)
+        self.ok(renewed.complete(bucket + "/t/parts", upload, [b"part"]))
         self.assert_object(bucket + "/t/parts", b"part")
-        answer = self.ok(session.post(bucket, delete_document(["t/a", "t/secret", "u/a"]), delete=""))
-        self.assertEqual((texts(answer, "Deleted/Key"), texts(answer, "Error/Key")),
-                         (["t/a"], ["t/secret", "u/a"]))
+
+        # A batch deletes only what the policy allows.
+        response = self.ok(session.post(bucket, delete_document(["t/a", "t/secret", "u/a"]), delete=""))
+        self.assertEqual(texts(response, "Deleted/Key"), ["t/a"])
+        self.assertEqual(texts(response, "Error/Key"), ["t/secret", "u/a"])
         self.assertEqual(texts(self.s3.get(bucket), "Contents/Key"),
                          ["t/copy", "t/parts", "t/secret", "tagged", "u/a"])
 
-    def test_a_session_has_less_than_its_parent(self):
+    def start_store_with_session_of_ann(self):
+        """Returns the store, and a session of Ann whose own policy allows everything. Ann herself may use
+        only /home/ann/, in which the session stores the object "a"."""
         cluster = self.start_store()
-        everything = policy(statement("s3:*", "*"))
         self.ok(self.s3.put("/home"))
-        ann = Session.of(S3(self.s3.port, ANN), Policy=everything)
-        self.ok(ann.put("/home/ann/a", b"x"))
+        session = Session.of(S3(self.s3.port, ANN), Policy=policy(ALLOW_ALL))
+        self.ok(session.put("/home/ann/a", b"x"))
+        return cluster, session
+
+    def test_a_session_has_no_more_permissions_than_its_parent(self):
+        _, ann = self.start_store_with_session_of_ann()
+        reader = Session.of(S3(self.s3.port, READER))
+
         self.assert_s3_error(ann.put("/home/bob/a", b"x"), 403, "AccessDenied")
-        self.assert_s3_error(Session.of(S3(self.s3.port, READER)).put("/home/a", b"x"), 403, "AccessDenied")
-        denial = policy(statement("s3:GetObject", ARN + "home/*", "Deny", Principal={"AWS": "ann"})).encode()
-        self.expect(self.s3.put("/home", denial, policy=""), 204)
+        self.assert_s3_error(reader.put("/home/a", b"x"), 403, "AccessDenied")
+
+        self.expect(self.s3.put("/home", DENY_ANN_READING, policy=""), 204)
         self.assert_s3_error(ann.get("/home/ann/a"), 403, "AccessDenied")
 
-        # Even a session of root administers nothing, and works only on the S3 port.
-        for root in (Session.of(self.s3), Session.of(self.s3, Policy=everything)):
-            for answer in (root.put("/home", denial, policy=""), root.delete("/home", policy="")):
-                self.assert_s3_error(answer, 403, "AccessDenied")
-                self.assertIn("never has the admin permission", text(answer, "Message"))
+    def test_a_session_of_root_administers_nothing_and_works_only_on_the_s3_port(self):
+        cluster, _ = self.start_store_with_session_of_ann()
+        self.expect(self.s3.put("/home", DENY_ANN_READING, policy=""), 204)
+        native_port = cluster.master.port
+
+        for session in (Session.of(self.s3), Session.of(self.s3, Policy=policy(ALLOW_ALL))):
+            put_policy = session.put("/home", DENY_ANN_READING, policy="")
+            delete_policy = session.delete("/home", policy="")
+            for response in (put_policy, delete_policy):
+                self.assert_s3_error(response, 403, "AccessDenied")
+                self.assertIn("never has the admin permission", text(response, "Message"))
+
             for path in ("/home/ann/a", "/admin/metrics", "/admin/accounts", "/admin/buckets/"):
-                answer = self.expect(root.but(port=cluster.master.port).get(path), 403)
-                self.assertIn(b"only on the S3 port", answer.body)
-                self.expect(S3(cluster.master.port, ROOT).get(path), 200, 302)
+                response = self.expect(session.but(port=native_port).get(path), 403)
+                self.assertIn(b"only on the S3 port", response.body)
+                self.expect(S3(native_port, ROOT).get(path), 200, 302)  # The parent itself is accepted.
 
-        # A permanent access key ignores a token.
-        for stray in ("a stray token", ann.token):
-            self.ok(Session(self.s3.port, *ROOT, stray).get("/home", policy=""))
+    def test_a_permanent_access_key_ignores_a_token(self):
+        _, ann = self.start_store_with_session_of_ann()
+        self.expect(self.s3.put("/home", DENY_ANN_READING, policy=""), 204)
 
-        # Chunks must be signed with the session's secret key.
+        for token in ("a stray token", ann.token):
+            root = Session(self.s3.port, ROOT_ACCESS_KEY, ROOT_SECRET_KEY, token)
+            self.ok(root.get("/home", policy=""))
+
+    def test_chunks_must_be_signed_with_the_secret_key_of_the_session(self):
+        _, ann = self.start_store_with_session_of_ann()
+        _, parents_secret_key = ANN
+
         self.ok(put_in_signed_chunks(ann, "/home/ann/chunks", b"value"))
         self.assert_object("/home/ann/chunks", b"value")
-        self.expect(put_in_signed_chunks(ann, "/home/ann/chunks", b"other", ANN[1]), 403)
+        self.expect(put_in_signed_chunks(ann, "/home/ann/chunks", b"other", secret=parents_secret_key), 403)
 
     def test_a_changed_token_is_refused(self):
         self.start_store()
-        port, session = self.s3.port, Session.of(self.s3, Policy=policy(statement("s3:ListBucket", "*")))
-        # This is the token's content without its policy.
-        unrestricted = base64.b64decode(session.token).decode().partition("{")[0]
-        for bad in (session.but(token=b64(unrestricted.encode())), session.but(token="A" * 4000),
-                    forge(port, ROOT[1], unrestricted + "not a policy")):
-            self.expect(bad.get(self.bucket), 403)
-            # A bad token does not fall back to anonymous access.
-            self.expect(bad.get("/public"), 403)
+        port = self.s3.port
+        session = Session.of(self.s3, Policy=policy(statement("s3:ListBucket", "*")))
+        without_policy, _, _ = base64.b64decode(session.token).decode().partition("{")
+        cases = {
+            "the policy is removed": session.but(token=b64(without_policy.encode())),
+            "garbage": session.but(token="A" * 4000),
+            "a valid secret key for an invalid policy":
+                forge(port, ROOT_SECRET_KEY, without_policy + "not a policy"),
+        }
+        for case, client in cases.items():
+            with self.subTest(case):
+                self.expect(client.get(self.bucket), 403)
+                # A bad token does not fall back to anonymous access.
+                self.expect(client.get("/public"), 403)
 
         # With the parent's secret key, a well-formed token works, unless it expired in 1970.
-        self.ok(forge(port, ROOT[1], unrestricted).get(self.bucket))
-        self.assert_s3_error(forge(port, ROOT[1], "1 1000 root\n").get(self.bucket), 400, "ExpiredToken")
+        self.ok(forge(port, ROOT_SECRET_KEY, without_policy).get(self.bucket))
+        expired = forge(port, ROOT_SECRET_KEY, "1 1000 root\n")
+        self.assert_s3_error(expired.get(self.bucket), 400, "ExpiredToken")
 
-    def test_expiry_and_logs(self):
-        cluster = self.new_cluster(**self.options(), start=False)
-        clock, directory = Clock(cluster.path("clock")), cluster.path("access-log")
+    def test_a_session_is_logged_without_its_secrets_until_it_expires(self):
+        cluster = self.new_cluster(**store_options(Secret()), start=False)
+        clock = Clock(cluster.path("clock"))
+        directory = cluster.path("access-log")
         cluster.master.argv += ["--access-log", "all", "--access-log-dir", directory]
         clock.apply_to(cluster.master)
         cluster.volumes[0].start()
@@ -364,7 +510,8 @@ class OneMaster(SessionTest):
         self.use_new_bucket(cluster.master, account=ROOT)
 
         # The logs name the session, but contain neither its token nor its secret key.
-        short, long = Session.of(self.s3, DurationSeconds=900), Session.of(self.s3)
+        short = Session.of(self.s3, DurationSeconds=SECONDS_MIN)
+        long = Session.of(self.s3)  # The default is one hour.
         self.ok(short.put(self.bucket + "/a", b"x", expires=60))
         self.assert_s3_error(short.put("/missing/a", b"x"), 404, "NoSuchBucket")
         for name, operation in (("other", "AssumeRole"), ("changes", "PutObject")):
@@ -375,9 +522,11 @@ class OneMaster(SessionTest):
             self.assertNotIn(short.token.rstrip("="), path.read_text())
             self.assertNotIn(short.secret, path.read_text())
 
-        # Only the session of 900 seconds expires.
-        clock.shift(910)
-        short.skew = long.skew = 910  # The clients sign with the shifted time too.
+        # Only the short session expires. The clients sign with the shifted time too.
+        elapsed = SECONDS_MIN + 10
+        clock.shift(elapsed)
+        short.skew = elapsed
+        long.skew = elapsed
         wait_for("the session expires", lambda: short.get(self.bucket).status != 200)
         self.assert_s3_error(short.get(self.bucket), 400, "ExpiredToken")
         self.assert_s3_error(short.get(self.bucket, expires=60), 400, "ExpiredToken")
@@ -386,41 +535,52 @@ class OneMaster(SessionTest):
         access_logs.await_line(directory, "other", status=400, access_key="root", session=short.key)
 
 
-class ParentTest(SessionTest):
+class ParentTest(S3Test):
     def run_key(self, master, *args, **options):
         """Runs `larder key` at the master, as root."""
-        as_root = {"LARDER_ACCESS_KEY": ROOT[0], "LARDER_SECRET_KEY": ROOT[1]}
+        as_root = {"LARDER_ACCESS_KEY": ROOT_ACCESS_KEY, "LARDER_SECRET_KEY": ROOT_SECRET_KEY}
         return run_larder("key", *args, "-m", master.url, variables=as_root, **options)
 
     def add_app(self, master, *options):
+        """Adds or rotates the access key "app", and returns its client."""
         secret = self.run_key(master, "add", "app", "--json", *options).json()["secret_key"]
         return endpoint_of(master, account=("app", secret))
 
-    def follow_parent(self, masters, keys):
-        """Changes the parent through the first master. Each master gets a request for each key."""
-        first = masters[0]
+    def assert_sessions_follow_their_parent(self, masters, keys):
+        """Changes the parent "app" through the first of two masters, and checks the effect on both."""
+        first, second = masters
 
-        def status(s3, method, key):
+        def status(client, method, key):
             """A follower that learns of a change during the request asks the client to try again."""
             def attempt():
-                answer = s3.request(method, key, b"x" if method == "PUT" else None)
-                return answer.status != 503 and answer.status
+                response = client.request(method, key, b"x" if method == "PUT" else None)
+                return response.status != 503 and response.status
             return wait_for("the master decides", attempt)
 
         def statuses(session, method):
-            return {status(session.but(port=endpoint_of(master).port), method, key)
-                    for master in masters for key in keys}
+            """Requests each key from each master, and returns the set of statuses."""
+            found = set()
+            for master in masters:
+                client = session.but(port=endpoint_of(master).port)
+                for key in keys:
+                    found.add(status(client, method, key))
+            return found
 
-        own = policy(statement("s3:*", [ARN + key[1:] for key in keys]))
+        # Each master accepts the other's session, and applies that session's policy.
+        only_these_keys = policy(statement("s3:*", [ARN + key.removeprefix("/") for key in keys]))
         app = self.add_app(first)
-        session = Session.of(endpoint_of(masters[1], account=app.account), Policy=own)
-        self.assertEqual((statuses(session, "PUT"), statuses(session, "GET")), ({200}, {200}))
-        self.assertEqual(statuses(Session.of(app, Policy=policy(statement("s3:Get*", "*"))), "PUT"), {403})
+        session = Session.of(endpoint_of(second, account=app.account), Policy=only_these_keys)
+        self.assertEqual(statuses(session, "PUT"), {200})
+        self.assertEqual(statuses(session, "GET"), {200})
+        read_only = Session.of(app, Policy=policy(statement("s3:Get*", "*")))
+        self.assertEqual(statuses(read_only, "PUT"), {403})
 
-        # The session loses a permission with its parent, and ends with a rotation.
+        # The session loses a permission with its parent.
         self.run_key(first, "add", "app", "--update", "--permissions", "read")
-        self.assertEqual((statuses(session, "PUT"), statuses(session, "GET")), ({403}, {200}))
+        self.assertEqual(statuses(session, "PUT"), {403})
+        self.assertEqual(statuses(session, "GET"), {200})
 
+        # It ends when the parent gets a new secret key.
         app = self.add_app(first, "--rotate")
         self.assertEqual(statuses(session, "GET"), {403})
 
@@ -448,15 +608,18 @@ class SeveralMasters(ParentTest, MastersTest):
                                    master_options=["--credentials", file_with(CREDENTIALS), *secret])
         leader, follower = cluster.leader_and_follower(ROOT)
         self.use_new_bucket(leader, account=ROOT)
-        self.follow_parent([leader, follower], [self.bucket + "/a"])
+        self.assert_sessions_follow_their_parent([leader, follower], [self.bucket + "/a"])
 
-        session = Session.of(self.s3, Policy=policy(statement("s3:PutObject", ARN + self.bucket[1:] + "/*"),
-                                                    statement("s3:PutObject", ARN + "*/denied", "Deny")))
+        # The follower accepts forms, signed chunks and presigned URLs from a session of the leader.
+        may_write = statement("s3:PutObject", ARN + self.bucket.removeprefix("/") + "/*")
+        except_one_key = statement("s3:PutObject", ARN + "*/denied", "Deny")
+        session = Session.of(self.s3, Policy=policy(may_write, except_one_key))
         session = session.but(port=endpoint_of(follower).port)
         self.expect(post_form(session, self.bucket, "form"), 204)
         self.assert_s3_error(post_form(session, self.bucket, "denied"), 403, "AccessDenied")
         self.ok(put_in_signed_chunks(session, self.bucket + "/chunks", b"value"))
         self.ok(session.put(self.bucket + "/url", b"value", expires=60))
+
         leader.stop()
         wait_for("the new leader accepts it", lambda: session.put(self.bucket + "/b", b"x").status == 200)
 
@@ -471,4 +634,4 @@ class SeveralShards(ParentTest, ShardsTest):
         # This picks one key from each shard.
         keys = {store.owner(key): key for key in (f"{self.bucket}/{number}" for number in range(30))}
         self.assertEqual(len(keys), 2)
-        self.follow_parent(store.shards, list(keys.values()))
+        self.assert_sessions_follow_their_parent(store.shards, list(keys.values()))

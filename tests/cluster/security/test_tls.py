@@ -1,4 +1,8 @@
-"""A store that speaks only TLS, and the messages about mistakes in its setup."""
+"""A store that speaks only TLS, and the messages about mistakes in its setup.
+
+An Authority is a CA for tests. issue() returns the paths of a new certificate and of its TLS key, and
+options() returns a server's options for such a pair. Raw is a connection on which a test writes HTTP itself.
+"""
 import http.server
 import os
 import shutil
@@ -16,7 +20,14 @@ from waiting import wait_for, wait_for_log
 
 CA = Authority()
 TLS = CA.options()  # This is ["--tls-cert", FILE, "--tls-key", FILE, "--tls-ca", FILE].
+RECORD_MAX = 16384  # A TLS record holds at most this many bytes.
+MIB = 1 << 20
 STORE = {"volumes": 2, "subvolumes": 1, "volume_options": TLS, "master_options": TLS}
+
+
+def file_of(option, options):
+    """Returns the path that follows the option in a command line."""
+    return options[options.index(option) + 1]
 
 
 def run_with_ca(cluster, *args, **options):
@@ -24,6 +35,8 @@ def run_with_ca(cluster, *args, **options):
 
 
 class StoreTest(ClusterTest):
+    """The tests share `self.cluster`, and key() returns an unused key."""
+
     OPTIONS = STORE
 
     @classmethod
@@ -34,66 +47,91 @@ class StoreTest(ClusterTest):
         cls.stalled = Raw(cls.cluster.port).send(b"\x16\x03\x01")
         cls.addClassCleanup(cls.stalled.close)
 
-    def test_values_and_ranges(self):
+    def test_objects_and_ranges_are_intact_across_records(self):
         cluster = self.cluster
-        # A TLS record holds at most 16,384 bytes.
-        for size in (1, 4096, 16383, 16384, 16385, 70000, 3 << 20):
-            key, value = self.key(), os.urandom(size)
-            self.expect(cluster.put(key, value), 201)
-            answer = cluster.get(key)
-            # These are the headers of the master's redirect to a volume server.
-            self.assertTrue(answer.hops[0][1]["location"].startswith("https://"))
-            self.assertTrue(answer.body == value, size)
-            self.assertTrue(cluster.get(key, Range="bytes=%d-" % (size // 3)).body == value[size // 3:])
-            self.expect(cluster.delete(key), 204)
+        for size in (1, 4096, RECORD_MAX - 1, RECORD_MAX, RECORD_MAX + 1, 70000, 3 * MIB):
+            with self.subTest(size=size):
+                key = self.key()
+                value = os.urandom(size)
+                self.expect(cluster.put(key, value), 201)
 
-    def test_curl(self):
-        cluster, key, value = self.cluster, self.key(), os.urandom(1 << 20)
-        self.expect(cluster.curl(key, "--cacert", CA.cert, "-T", "-", data=value), 201)
-        self.assertTrue(cluster.curl(key, "--cacert", CA.cert, "-L", "--tls-max", "1.2").body == value)
-        self.assertEqual(cluster.curl("/", "--cacert", CA.cert, "--http1.0", query="list").code, 0)
+                response = cluster.get(key)
+                redirect_headers = response.hops[0][1]  # The master redirects to a volume server.
+                self.assertTrue(redirect_headers["location"].startswith("https://"))
+                self.assertTrue(response.body == value)
 
-    def test_large_value_and_slow_readers(self):
-        cluster, key, value = self.cluster, self.key(), os.urandom(12 << 20)
-        run_with_ca(cluster, "put", key, "-", data=value)
+                start = size // 3
+                self.assertTrue(cluster.get(key, Range=f"bytes={start}-").body == value[start:])
+                self.expect(cluster.delete(key), 204)
+
+    def test_curl_works_even_with_tls_1_2_or_http_1_0(self):
+        key = self.key()
+        value = os.urandom(MIB)
+        self.expect(self.cluster.curl(key, "--cacert", CA.cert, "-T", "-", data=value), 201)
+
+        download = self.cluster.curl(key, "--cacert", CA.cert, "-L", "--tls-max", "1.2")
+        self.assertTrue(download.body == value)
+
+        listing = self.cluster.curl("/", "--cacert", CA.cert, "--http1.0", query="list")
+        self.assertEqual(listing.code, 0)  # This is curl's exit status.
+
+    def test_stalled_and_aborted_downloads_do_not_disturb_others(self):
+        key = self.key()
+        value = os.urandom(12 * MIB)
+        run_with_ca(self.cluster, "put", key, "-", data=value)
         request = b"GET %s HTTP/1.1\r\nHost: x\r\n\r\n" % file_path(key).encode()
-        port = cluster.volumes[0].port
+        port = self.cluster.volumes[0].port
+
         with Raw(port, rcvbuf=32768, tls=True) as slow, Raw(port, tls=True) as leaving:
+            # Two clients ask for the object, but do not read its body.
             slow.send(request)
-            self.assertEqual(leaving.send(request).head()[0], 200)
-            # The two other downloads are stalled meanwhile.
-            self.assertTrue(run_with_ca(cluster, "get", key).stdout_bytes == value)
+            leaving.send(request)
+            status = leaving.head()[0]
+            self.assertEqual(status, 200)
+
+            self.assertTrue(run_with_ca(self.cluster, "get", key).stdout_bytes == value)
+
             leaving.close()
             self.assertTrue(slow.answer().body == value)
 
-    def test_many_requests_in_a_record(self):
+    def test_all_requests_in_one_record_get_a_response(self):
+        count = 100
+        request = b"GET /none HTTP/1.1\r\nHost: x\r\nX: %s\r\n\r\n" % (b"x" * 300)
         with Raw(self.cluster.port, tls=True) as connection:
-            connection.send(b"GET /none HTTP/1.1\r\nHost: x\r\nX: %s\r\n\r\n" % (b"x" * 300) * 100)
-            for _ in range(100):
+            connection.send(request * count)
+            for _ in range(count):
                 self.expect(connection.answer(), 404)
 
-    def test_repair_from_volume_to_volume(self):
-        cluster, key, value = self.cluster, self.key(), os.urandom(2 << 20)
-        self.expect(cluster.put(key, value), 201)
-        path = cluster.volumes[0].dir + file_path(key)
-        os.unlink(path)
-        run_with_ca(cluster, "scrub")
-        wait_for("the copy is back", lambda: os.path.exists(path))
-        self.assertTrue(fetch("GET", cluster.volumes[0].url + file_path(key)).body == value)
+    def test_a_missing_replica_is_copied_from_another_volume(self):
+        key = self.key()
+        value = os.urandom(2 * MIB)
+        self.expect(self.cluster.put(key, value), 201)
+        volume = self.cluster.volumes[0]
+        replica = volume.dir + file_path(key)
+        os.unlink(replica)
 
-    def test_commands(self):
-        cluster, key = self.cluster, self.key()
+        run_with_ca(self.cluster, "scrub")
+
+        wait_for("the replica is back", lambda: os.path.exists(replica))
+        self.assertTrue(fetch("GET", volume.url + file_path(key)).body == value)
+
+    def test_the_commands_succeed_with_the_ca(self):
+        cluster = self.cluster
+        key = self.key()
         run_with_ca(cluster, "put", key, "-", data=b"value")
-        for args in (["stat", key], ["verify"], ["backup", cluster.path("backup")], ["rebalance"],
-                     ["add-volume", cluster.volumes[0].url], ["ls", "-m", "localhost:%d" % cluster.port],
-                     ["rm", key],
-                     ["bench", "--op", "cycle", "--count", "12", "--clients", "3", "--size", "300K"]):
-            run_with_ca(cluster, *args)
+        run_with_ca(cluster, "stat", key)
+        run_with_ca(cluster, "verify")
+        run_with_ca(cluster, "backup", cluster.path("backup"))
+        run_with_ca(cluster, "rebalance")
+        run_with_ca(cluster, "add-volume", cluster.volumes[0].url)
+        run_with_ca(cluster, "ls", "-m", f"localhost:{cluster.port}")
+        run_with_ca(cluster, "rm", key)
+        run_with_ca(cluster, "bench", "--op", "cycle", "--count", "12", "--clients", "3", "--size", "300K")
 
-        # The CA can also be named before the command, or in a variable.
-        cluster.run_larder("--tls-ca", CA.cert, "-m", cluster.url, "ls")
-        for variable in ("LARDER_TLS_CA", "SSL_CERT_FILE"):  # The second stands for the system's CAs.
-            cluster.run_larder("ls", variables={variable: CA.cert})
+    def test_the_ca_can_be_named_before_the_command_or_in_a_variable(self):
+        self.cluster.run_larder("--tls-ca", CA.cert, "-m", self.cluster.url, "ls")
+        self.cluster.run_larder("ls", variables={"LARDER_TLS_CA": CA.cert})
+        self.cluster.run_larder("ls", variables={"SSL_CERT_FILE": CA.cert})  # It replaces the system's CAs.
 
     def test_slow_loading_of_the_cas_does_not_count_against_the_master(self):
         cluster = self.cluster
@@ -106,14 +144,19 @@ class StoreTest(ClusterTest):
         threading.Thread(target=give_slowly, daemon=True).start()
         cluster.run_larder("ls", variables={"SSL_CERT_FILE": cluster.path("authorities")})
 
-    def test_clients_are_told_why(self):
-        cluster = self.cluster
-        plain = "http://" + cluster.master.address
-        self.assertIn(b"use https://", self.expect(fetch("PUT", plain + "/a", b"v"), 400).body)
+    def test_a_client_without_tls_is_told_to_use_it(self):
+        plain_url = "http://" + self.cluster.master.address
+        response = self.expect(fetch("PUT", plain_url + "/a", b"v"), 400)
+        self.assertIn(b"use https://", response.body)
+
         for command in (["status"], ["bench", "--count", "1"]):
-            self.assertIn("unknown CA", cluster.run_larder(*command, exit_status=FAILURE).stderr)
-            self.assertIn("speaks TLS only",
-                          cluster.run_larder(*command, "-m", plain, exit_status=FAILURE).output)
+            refusal = self.cluster.run_larder(*command, "-m", plain_url, exit_status=FAILURE)
+            self.assertIn("speaks TLS only", refusal.stderr)
+
+    def test_a_command_without_the_ca_names_that_cause(self):
+        for command in (["status"], ["bench", "--count", "1"]):
+            refusal = self.cluster.run_larder(*command, exit_status=FAILURE)
+            self.assertIn("unknown CA", refusal.stderr)
 
     def test_whoever_stalls_the_handshake_is_closed(self):
         self.assertTrue(self.stalled.closed(60))
@@ -121,15 +164,16 @@ class StoreTest(ClusterTest):
 
 class SetupTest(ClusterTest):
     def test_unusable_tls_files_prevent_the_start(self):
-        (cert, key), (old, old_key) = CA.issue(), CA.issue(days=0)
+        cert, key = CA.issue()
+        expired_cert, expired_key = CA.issue(days=0)
         openssl("pkey", "-in", key, "-aes128", "-passout", "pass:secret", "-out", key + ".locked")
         openssl("x509", "-in", cert, "-outform", "DER", "-out", cert + ".der")
 
         # Both servers refuse to start, and name the cause.
         for options, cause in (
-                (["--tls-cert", cert, "--tls-key", old_key], "does not match"),
+                (["--tls-cert", cert, "--tls-key", expired_key], "does not match"),
                 (["--tls-cert", cert, "--tls-key", key + ".locked"], "is encrypted"),
-                (["--tls-cert", old, "--tls-key", old_key], "has expired"),
+                (["--tls-cert", expired_cert, "--tls-key", expired_key], "has expired"),
                 (["--tls-cert", cert + ".der"], "must be PEM"),
                 (["--tls-cert", cert + ".none"], "No such file"),
                 (["--tls-cert", cert], "no private key"),
@@ -140,7 +184,7 @@ class SetupTest(ClusterTest):
                                       exit_status=2)
                 self.assertIn(cause, refusal.stderr)
 
-    def expired_server(self):
+    def start_expired_server(self):
         """Returns the address of a server with an expired certificate, which larder-volume would refuse."""
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
         context.load_cert_chain(*CA.issue(days=0))
@@ -163,22 +207,27 @@ class SetupTest(ClusterTest):
         def status():
             return run_with_ca(cluster, "status", "-m", cluster.master.url, exit_status=ANY).stdout
 
-        # Each case has the master's options, and what the status must say about each of its volumes.
-        for options, causes in (
-                (TLS, {plain.address: "without TLS", stranger.address: "unknown CA",
-                       self.expired_server(): "has expired"}),
-                (TLS, {misnamed.address: "not for this address",
-                       "localhost:%d" % misnamed.port: "not for this name"}),
-                ([], {stranger.address: "speaks TLS only"})):
-            cluster.master = cluster.new_master(options, list(causes)).start()
-            for cause in causes.values():
+        def assert_status_explains(master_options, cause_by_volume):
+            """Starts a new master for these volumes, waits until it reports each cause, and removes it."""
+            cluster.master = cluster.new_master(master_options, list(cause_by_volume))
+            cluster.master.start()
+            for cause in cause_by_volume.values():
                 wait_for(f"the status says '{cause}'", lambda cause=cause: cause in status())
             # The volume server without TLS also logs why it cannot register with the master.
             wait_for_log(plain, "speaks TLS only")
             cluster.master.stop()
             shutil.rmtree(cluster.path("index"))
 
-    def test_turned_on_by_a_restart(self):
+        assert_status_explains(master_options=TLS, cause_by_volume={
+            plain.address: "without TLS",
+            stranger.address: "unknown CA",
+            self.start_expired_server(): "has expired"})
+        assert_status_explains(master_options=TLS, cause_by_volume={
+            misnamed.address: "not for this address",
+            f"localhost:{misnamed.port}": "not for this name"})
+        assert_status_explains(master_options=[], cause_by_volume={stranger.address: "speaks TLS only"})
+
+    def test_a_restart_turns_tls_on_for_an_existing_store(self):
         cluster = self.new_cluster(volumes=1, subvolumes=1)
         self.expect(cluster.put("/old", "value"), 201)
 
@@ -201,17 +250,17 @@ class SetupTest(ClusterTest):
 
     def test_sighup_loads_only_a_matching_certificate_and_key(self):
         # The store starts with another CA, so run_with_ca() works only after the renewal.
-        options, renewed = Authority().options(), CA.options()
+        options = Authority().options()
+        renewed = CA.options()
         cluster = self.new_cluster(volumes=1, master_options=options, volume_options=options)
 
-        def replace(option):
+        def renew_file(option):
             """Renews the option's file, and writes it as an editor on Windows would."""
-            position = options.index(option) + 1
-            with open(renewed[position]) as new, \
-                    open(options[position], "w", encoding="utf-8-sig", newline="\r\n") as old:
+            with open(file_of(option, renewed)) as new, \
+                    open(file_of(option, options), "w", encoding="utf-8-sig", newline="\r\n") as old:
                 old.write(new.read())
 
-        def reload(text):
+        def sighup_until_logged(text):
             """Signals twice, because the changed files alone would cause one reload."""
             for server in cluster.servers() * 2:
                 before = server.log_text().count(text)
@@ -219,40 +268,46 @@ class SetupTest(ClusterTest):
                 wait_for_log(server, text, count=before + 1)
 
         # A new certificate without its TLS key is refused, and the old one stays in use.
-        replace("--tls-cert")
-        reload("does not match")
+        renew_file("--tls-cert")
+        sighup_until_logged("does not match")
         self.expect(cluster.put("/a", "value"), 201)
         self.assertIn("unknown CA", run_with_ca(cluster, "ls", exit_status=FAILURE).stderr)
 
         # The complete set of new files is loaded.
-        replace("--tls-key")
-        replace("--tls-ca")
-        reload("certificates-read")
+        renew_file("--tls-key")
+        renew_file("--tls-ca")
+        sighup_until_logged("certificates-read")
         self.assertEqual(run_with_ca(cluster, "get", "/a").stdout_bytes, b"value")
         cluster.volumes[0].stop()  # The master must connect again, with the new CA.
         cluster.volumes[0].start()
-        wait_for("a value is taken", lambda: cluster.put("/b", "value").status == 201)
+        wait_for("the store accepts an object", lambda: cluster.put("/b", "value").status == 201)
 
 
 class MastersWithTls(Masters):
     def new_etcds(self):
         super().new_etcds()
         for etcd in self.etcds:
-            plain, etcd.url = etcd.url, "https://" + etcd.address
-            etcd.argv = [etcd.url if word == plain else word for word in etcd.argv]
-            etcd.argv += ["--cert-file", TLS[1], "--key-file", TLS[3]]
+            plain_url = etcd.url
+            etcd.url = "https://" + etcd.address
+            etcd.argv = [etcd.url if word == plain_url else word for word in etcd.argv]
+            etcd.argv += ["--cert-file", file_of("--tls-cert", TLS), "--key-file", file_of("--tls-key", TLS)]
 
 
 class SeveralMastersTest(MastersTest):
     cluster_class = MastersWithTls
 
-    def test_through_a_follower(self):
+    def test_clients_and_volume_servers_can_use_a_follower(self):
         cluster = self.new_masters(masters=2, **STORE)
         follower = cluster.followers()[0]
-        # The follower redirects the PUT to the leader.
-        self.assertEqual(cluster.put_soon(follower, "/a", "value").hops[0][0], 307)
+
+        # The follower redirects a PUT to the leader. put_soon() repeats the PUT until it succeeds.
+        response = cluster.put_soon(follower, "/a", "value")
+        first_status = response.hops[0][0]
+        self.assertEqual(first_status, 307)
+
         run_with_ca(cluster, "put", "/b", "-", "-m", follower.url, data=b"other")
         self.assertEqual(cluster.get_at(follower, "/b").body, b"other")
+
         volume = cluster.new_volume(options=["--master", follower.url])
         wait_for("it has registered", lambda: volume.address in str(cluster.admin("/admin/volumes")))
         run_with_ca(cluster, "verify", "--masters")

@@ -1,4 +1,7 @@
-"""Batches of records, the order of ciphers, the spelling of host names, and the manual's certificate."""
+"""Details of TLS: partly read records, the order of ciphers, host names, and the manual's certificate.
+
+Raw is a connection on which a test writes HTTP itself, and answer() reads the next response from it.
+"""
 import os
 import re
 import socket
@@ -17,18 +20,47 @@ from harness import ROOT, SLOW, SUPPORT, ClusterTest, Raw, file_path
 CA = Authority()
 TLS = CA.options()
 
+AES_128 = "TLS_AES_128_GCM_SHA256"
+AES_256 = "TLS_AES_256_GCM_SHA384"
+CHACHA = "TLS_CHACHA20_POLY1305_SHA256"
+TLS_1_3_SUITES = {b"\x13\x01": AES_128, b"\x13\x02": AES_256, b"\x13\x03": CHACHA}
+OPENSSL_CONFIG = """\
+openssl_conf = a
+[a]
+ssl_conf = b
+[b]
+system_default = c
+[c]
+Ciphersuites = {suites}
+"""
+
+
+def leading_tls_1_3_suites(client_hello):
+    """Returns the names of the TLS 1.3 cipher suites, with which the list in a ClientHello begins."""
+    session_id_length_at = 43
+    session_id_end = session_id_length_at + 1 + client_hello[session_id_length_at]
+    position = session_id_end + 2  # Two bytes give the length of the list.
+    names = []
+    while client_hello[position] == 0x13:
+        names.append(TLS_1_3_SUITES[client_hello[position:position + 2]])
+        position += 2
+    return names
+
 
 class TlsDetailsTest(ClusterTest):
     def test_bytes_that_stay_inside_openssl_are_read(self):
         """The preloaded library makes SSL_read() return at most 1,000 bytes. The rest of a record then stays
         inside OpenSSL, although the socket has nothing more to read."""
         cluster = self.new_cluster(volumes=1, volume_options=TLS, start=False)
-        library, volume, value = cluster.path("short.so"), cluster.volumes[0], os.urandom(40000)
+        volume = cluster.volumes[0]
+        library = cluster.path("short.so")
         run_command("cc", "-D_GNU_SOURCE", "-shared", "-fPIC", "-o", library, SUPPORT + "/short_tls_reads.c")
         asan = os.environ.get("ASAN_OPTIONS", "") + ":verify_asan_link_order=0"
         with mock.patch.dict(os.environ, LD_PRELOAD=library, ASAN_OPTIONS=asan):
             volume.start()
 
+        # Both the body of the PUT and the header of the GET need several reads.
+        value = os.urandom(40000)
         path = file_path("/a").encode()
         with Raw(volume.port, tls=True) as connection:
             connection.send(b"PUT %s HTTP/1.1\r\nHost: x\r\nContent-Length: 40000\r\n\r\n" % path + value)
@@ -36,9 +68,11 @@ class TlsDetailsTest(ClusterTest):
             connection.send(b"GET %s HTTP/1.1\r\nHost: x\r\nX: %s\r\n\r\n" % (path, b"x" * 3000))
             self.assertTrue(connection.answer().body == value)
 
-    def test_a_request_and_the_end_in_one_packet(self):
+    def test_a_request_is_served_although_close_notify_is_in_its_packet(self):
         cluster = self.new_cluster(volumes=1, volume_options=TLS, master_options=TLS)
-        received, to_send = ssl.MemoryBIO(), ssl.MemoryBIO()
+        # TLS runs on buffers, so that the test decides which bytes go into one packet.
+        received = ssl.MemoryBIO()
+        to_send = ssl.MemoryBIO()
         tls = http11.TLS.wrap_bio(received, to_send, server_hostname="127.0.0.1")
         with socket.create_connection(("127.0.0.1", cluster.port), 20 * SLOW) as connection:
             while not tls.version():
@@ -62,59 +96,56 @@ class TlsDetailsTest(ClusterTest):
 
     def test_a_slow_reader_gets_a_whole_listing(self):
         cluster = self.new_cluster(volumes=1, volume_options=[*TLS, "--sync", "none"], master_options=TLS)
+        # The keys have 170 digits, so that the listing fills several TLS records.
         for number in range(700):
             self.expect(cluster.put(f"/{number:0170}", b"v"), 201)
         listing = self.expect(cluster.request("GET", "/", query="list"), 200).body
         self.assertGreater(len(listing), 100000)
+
+        requests = 40
         with Raw(cluster.port, rcvbuf=4096, tls=True) as slow:
-            slow.send(b"GET /?list HTTP/1.1\r\nHost: x\r\n\r\n" * 40)
-            for _ in range(40):
+            slow.send(b"GET /?list HTTP/1.1\r\nHost: x\r\n\r\n" * requests)
+            for _ in range(requests):
                 time.sleep(0.02)
                 self.assertTrue(slow.answer().body == listing)
 
-    def test_only_allowed_ciphers_are_reordered(self):
-        def offered_suites(listener):
-            """Returns the second byte of each TLS 1.3 cipher suite in the next ClientHello."""
+    def offered_suites(self, allowed):
+        """Returns the suites that `larder ls` offers if the system's configuration has this list."""
+        cluster = self.new_cluster(volumes=1, start=False)
+        config = cluster.path("openssl.cnf")
+        Path(config).write_text(OPENSSL_CONFIG.format(suites=":".join(allowed)))
+
+        with ThreadPoolExecutor() as pool, socket.create_server(("127.0.0.1", 0)) as listener:
+            listener.settimeout(60 * SLOW)
+            _, port = listener.getsockname()
+            # The listener only reads the ClientHello, so the command fails.
+            command = pool.submit(cluster.run_larder, "ls", "-m", f"https://127.0.0.1:{port}",
+                                  variables={"OPENSSL_CONF": config}, exit_status=FAILURE)
             connection, _ = listener.accept()
             with connection:
-                hello = connection.recv(65536)
-            # Byte 43 is the length of the session ID. The suites follow that ID and two bytes for their
-            # own length. Each suite of TLS 1.3 begins with the byte 0x13.
-            suites = hello[46 + hello[43]:]
-            return re.findall(b"\x13(.)", re.match(b"(\x13.)*", suites).group(0))
+                client_hello = connection.recv(65536)
+        command.result()
+        return leading_tls_1_3_suites(client_hello)
 
-        cluster = self.new_cluster(volumes=1, start=False)
-        aes128, aes256, chacha = b"\1", b"\2", b"\3"
-        names = {aes128: "AES_128_GCM_SHA256", aes256: "AES_256_GCM_SHA384",
-                 chacha: "CHACHA20_POLY1305_SHA256"}
-        # larder moves the faster AES-128 to the front, but only if the system's configuration allows it and
-        # begins with AES-256.
-        for allowed, offered in (([aes256, chacha, aes128], [aes128, aes256, chacha]),
-                                 ([aes256, chacha], [aes256, chacha]),
-                                 ([chacha, aes256, aes128], [chacha, aes256, aes128])):
-            Path(cluster.path("openssl.cnf")).write_text(
-                "openssl_conf = a\n[a]\nssl_conf = b\n[b]\nsystem_default = c\n[c]\nCiphersuites = "
-                + ":".join("TLS_" + names[suite] for suite in allowed) + "\n")
-            listener = socket.create_server(("127.0.0.1", 0))
-            listener.settimeout(60 * SLOW)
-            with listener, ThreadPoolExecutor() as pool, \
-                    mock.patch.dict(os.environ, OPENSSL_CONF=cluster.path("openssl.cnf")):
-                url = f"https://127.0.0.1:{listener.getsockname()[1]}"
-                # The listener only reads the ClientHello, so the command fails.
-                command = pool.submit(cluster.run_larder, "ls", "-m", url, exit_status=FAILURE)
-                suites = offered_suites(listener)
-                listener.close()
-                command.result()
-            self.assertEqual(suites, offered)
+    def test_the_faster_aes_128_moves_ahead_of_aes_256(self):
+        self.assertEqual(self.offered_suites(allowed=[AES_256, CHACHA, AES_128]), [AES_128, AES_256, CHACHA])
 
-    def test_a_host_name_in_another_case_or_with_a_final_dot(self):
+    def test_aes_128_is_not_offered_if_the_system_forbids_it(self):
+        self.assertEqual(self.offered_suites(allowed=[AES_256, CHACHA]), [AES_256, CHACHA])
+
+    def test_a_list_that_does_not_begin_with_aes_256_keeps_its_order(self):
+        self.assertEqual(self.offered_suites(allowed=[CHACHA, AES_256, AES_128]), [CHACHA, AES_256, AES_128])
+
+    def test_a_host_name_matches_in_another_case_or_with_a_final_dot(self):
         cluster = self.new_cluster(volumes=1, volume_options=TLS, master_options=TLS)
         for host in ("LocalHost", "localhost.", "LOCALHOST."):
             cluster.run_larder("ls", "--tls-ca", CA.cert, "-m", "https://%s:%d" % (host, cluster.port))
 
     def test_the_example_certificate_is_not_a_ca(self):
-        page = Path(ROOT, "tools/manual/larder-services.7.md").read_text().split("### Turn TLS on or off")[1]
-        command = re.search(r"^openssl req (.*\\\n)*.*", page, re.MULTILINE).group(0)
+        page = Path(ROOT, "tools/manual/larder-services.7.md").read_text()
+        section = page.split("### Turn TLS on or off")[1]
+        # The command continues over the lines that end with a backslash.
+        command = re.search(r"^openssl req (.*\\\n)*.*", section, re.MULTILINE).group(0)
         run_command("sh", "-c", command, cwd=CA.dir)
         cert = CA.dir + "/cert.pem"
         self.assertIn(b"CA:FALSE", openssl("x509", "-in", cert, "-text"))
