@@ -9,6 +9,7 @@ have the ports from 3001 on. The status calls the leader "writer", and a failove
 """
 import concurrent.futures
 import contextlib
+import functools
 import os
 import re
 import shutil
@@ -30,6 +31,7 @@ from waiting import wait_for
 IDLE_SECONDS = int(os.environ.get("IDLE_SECONDS") or 65)
 SPIN_UP = 15  # larder waits up to 20 seconds for a sleeping disk.
 QUIET = 17  # Ten seconds until a disk rests, and five until ext4 has committed its journal.
+SECONDS_BETWEEN_CHECKS = 13
 TROUBLE = re.compile(r"(?m)^.*(?:to=(?:down|slow)|state=missing|event=hung|stalled|sick|error=).*$")
 
 
@@ -41,6 +43,10 @@ def distant_hours():
 
 def accesses(disks):
     return [disk.counts() for disk in disks]
+
+
+def terms_of(machines):
+    return [status(machine).get("cluster", {}).get("term") for machine in machines]
 
 
 def files_below(top):
@@ -63,7 +69,7 @@ class SleepingDisks(FailoverTest):
         """Call this before the machines are created, so that they stop before the disks go."""
         folder = tempfile.mkdtemp(prefix="larder-sleep.")
         self.addCleanup(shutil.rmtree, folder)
-        return [self.enterContext(slow_disk.SlowDisk(folder, f"disk{number}", "ext4", 256))
+        return [self.enterContext(slow_disk.SlowDisk(folder, f"disk{number}", "ext4", megabytes=256))
                 for number in range(count)]
 
     def new_machines(self, count):
@@ -82,10 +88,11 @@ class SleepingDisks(FailoverTest):
         return machine, disks[1:]
 
     def three_machines(self):
-        """The first machine, which has been the only master, lacks the option. The others have a disk for
+        """The first machine, which has been the only master, has no wake hours. The others have a disk for
         the index, and a slow one."""
         disks = self.new_disks(2)
-        first, *others = machines = self.new_machines(3)
+        machines = self.new_machines(3)
+        first, *others = machines
         self.found_store(first, "--replicas", "3", "--erasure", "2+1")
         for machine, disk in zip(others, disks):
             self.join(machine, first, disk.path + "/larder", distant_hours())
@@ -96,12 +103,15 @@ class SleepingDisks(FailoverTest):
         return machines, disks
 
     def store_objects(self, machine):
+        """Stores /photos/0 to /photos/11 as replicas, and /photos/coded0 to /photos/coded5 with erasure
+        coding. Returns the content of each key."""
         self.expect(machine.s3().put("/photos"), 200)
-        self.small = self.fill(machine, objects(12))
-        self.coded = self.fill(machine, {f"/photos/coded{number}": content(number) for number in range(6)})
-        for key in self.coded:  # REBALANCE converts an object to erasure coding at once.
+        small = self.fill(machine, objects(12))
+        coded = self.fill(machine, {f"/photos/coded{number}": content(number) for number in range(6)})
+        for key in coded:  # REBALANCE converts an object to erasure coding at once.
             self.soon(lambda key=key: machine.request("REBALANCE", key), 204)
         machine.settle()
+        return {**small, **coded}
 
     def await_rest(self, disks):
         def is_quiet():
@@ -120,13 +130,14 @@ class SleepingDisks(FailoverTest):
         for disk in disks:
             run_command("blockdev", "--flushbufs", disk.device)
         before = accesses(disks)
-        for second in range(0, IDLE_SECONDS, 13):
-            self.assertEqual(machine.run_larder("status", exit_status=ANY).stdout.splitlines()[0], "ready")
+        for second in range(0, IDLE_SECONDS, SECONDS_BETWEEN_CHECKS):
+            verdict = machine.run_larder("status", exit_status=ANY).stdout.splitlines()[0]
+            self.assertEqual(verdict, "ready")
             self.expect(machine.request("GET", "/admin/metrics"), 200)
-            time.sleep(13)
+            time.sleep(SECONDS_BETWEEN_CHECKS)
             self.assertEqual(accesses(disks), before, f"after {second} seconds")
 
-    def wake(self, disks, requests):
+    def send_to_sleeping_disks(self, disks, requests):
         """Lets the disks fall asleep, with no object in the cache, and then sends the requests at once."""
         evict(file for disk in disks for file in files_below(disk.path + "/larder/volume")
               if "/.larder/" not in file)
@@ -139,79 +150,106 @@ class SleepingDisks(FailoverTest):
         self.assertGreater(time.monotonic() - began, SPIN_UP - 1, "no request has met a sleeping disk")
         return [self.expect(response, 200, 201, 204) for response in responses]
 
-    def check_spin_ups(self, machines, disks):
-        """Reads, and then changes, meet sleeping disks. All must succeed, without a repair, a failover or a
-        complaint in the log."""
-        first = machines[0]
-        offsets = [len(machine.output()) for machine in machines]
-        terms = [status(machine).get("cluster", {}).get("term") for machine in machines]
-        repairs = [self.repairs(machine) for machine in machines]
+    def check_reads(self, machines, disks, stored):
+        """Reads every object through both APIs of every machine."""
+        keys = []
+        reads = []
+        for key in stored:
+            for machine in machines:
+                keys += [key, key]
+                reads.append(functools.partial(machine.request, "GET", key))
+                reads.append(functools.partial(machine.s3().get, key))
 
-        stored = {**self.small, **self.coded}
-        reads = [(key, read) for key in stored for machine in machines for read in (
-            lambda key=key, machine=machine: machine.request("GET", key),
-            lambda key=key, machine=machine: machine.s3().get(key))]
-        for (key, _), response in zip(reads, self.wake(disks, [read for _, read in reads])):
+        responses = self.send_to_sleeping_disks(disks, reads)
+
+        for key, response in zip(keys, responses):
             self.assertEqual(response.body, stored[key], key)
 
-        large, written, changes = content("large", 12 << 20), {}, []
+    def check_changes(self, machines, disks, stored):
+        """Uploads, copies and deletes through each of up to three machines. No two requests share a key."""
+        bodies = {"small": b"small", "large": content("large", 12 << 20)}
+        written = {}
+        changes = []
         for number, machine in enumerate(machines):
-            for name, body in (("small", b"small"), ("large", large)):
-                native, s3 = f"/photos/native-{name}{number}", f"/photos/s3-{name}{number}"
-                written |= {native: body, s3: body}
-                changes += [lambda m=machine, key=native, body=body: m.request("PUT", key, body),
-                            lambda m=machine, key=s3, body=body: m.s3().put(key, body)]
+            s3 = machine.s3()
+            for size, body in bodies.items():
+                native_key = f"/photos/native-{size}{number}"
+                changes.append(functools.partial(machine.request, "PUT", native_key, body))
+                written[native_key] = body
+
+                s3_key = f"/photos/s3-{size}{number}"
+                changes.append(functools.partial(s3.put, s3_key, body))
+                written[s3_key] = body
+
             for source in (f"/photos/{number + 6}", f"/photos/coded{number + 3}"):
+                changes.append(functools.partial(s3.copy, source, source + "-copy"))
                 written[source + "-copy"] = stored[source]
-                changes.append(lambda m=machine, key=source: m.s3().copy(key, key + "-copy"))
-            changes += [lambda m=machine, key=f"/photos/{number}": m.request("DELETE", key),
-                        lambda m=machine, key=f"/photos/{number + 3}": m.s3().delete(key),
-                        lambda m=machine, key=f"/photos/coded{number}": m.s3().delete(key)]
-        self.wake(disks, changes)
-        first.settle()
-        self.assert_readable(first, written)
-        self.assertEqual(status(first)["verdict"], "ready")
-        self.assertEqual([self.repairs(machine) for machine in machines], repairs)
-        self.assertEqual([status(machine).get("cluster", {}).get("term") for machine in machines], terms)
-        for machine, offset in zip(machines, offsets):
+
+            changes.append(functools.partial(machine.request, "DELETE", f"/photos/{number}"))
+            changes.append(functools.partial(s3.delete, f"/photos/{number + 3}"))
+            changes.append(functools.partial(s3.delete, f"/photos/coded{number}"))
+
+        self.send_to_sleeping_disks(disks, changes)
+
+        machines[0].settle()
+        self.assert_readable(machines[0], written)
+
+    def check_spin_ups(self, machines, disks, stored):
+        """Reads, and then changes, meet sleeping disks. All must succeed, without a repair, a failover or a
+        complaint in the log."""
+        log_offsets = [len(machine.output()) for machine in machines]
+        terms_before = terms_of(machines)
+        repairs_before = [self.repairs(machine) for machine in machines]
+
+        self.check_reads(machines, disks, stored)
+        self.check_changes(machines, disks, stored)
+
+        self.assertEqual(status(machines[0])["verdict"], "ready")
+        self.assertEqual([self.repairs(machine) for machine in machines], repairs_before)
+        self.assertEqual(terms_of(machines), terms_before)
+        for machine, offset in zip(machines, log_offsets):
             self.assertEqual(TROUBLE.findall(machine.output()[offset:]), [])
 
     def repairs(self, machine):
         metrics = machine.request("GET", "/admin/metrics").body
         return re.search(rb"(?m)^larder_repairs_total (\d+)", metrics)[1]
 
-    def await_report(self, machine):
-        """Waits until the status names the third disk."""
+    def await_report_of_third_disk(self, machine):
+        """The third disk is the second one that one_machine() returns."""
         machine.until("the disk is reported", lambda: machine.host + ":3003" in status(machine)["verdict"])
 
-    def test_idle_machine(self):
+    def test_an_idle_machine_leaves_its_disks_alone(self):
         machine, disks = self.one_machine()
         self.store_objects(machine)
         self.check_idle(machine, disks)
 
-    def test_idle_cluster(self):
+    def test_an_idle_cluster_leaves_its_disks_alone(self):
         machines, disks = self.three_machines()
         self.store_objects(machines[0])
         self.check_idle(machines[0], disks)
 
-    def test_spin_ups_on_one_machine(self):
+    def test_spin_ups_do_no_harm_on_one_machine(self):
         machine, disks = self.one_machine()
-        self.store_objects(machine)
-        self.check_spin_ups([machine], disks)
+        stored = self.store_objects(machine)
+        self.check_spin_ups([machine], disks, stored)
 
-    def test_spin_ups_in_a_cluster(self):
+    def test_spin_ups_do_no_harm_in_a_cluster(self):
         machines, disks = self.three_machines()
-        self.store_objects(machines[0])
-        self.check_spin_ups(machines, disks)
+        stored = self.store_objects(machines[0])
+        self.check_spin_ups(machines, disks, stored)
 
     def test_a_new_leader_waits_for_the_disks(self):
         (first, second, third), disks = self.three_machines()
         self.await_rest(disks)
         for disk in disks:
             disk.spin_up(SPIN_UP)
+
         first.stop()
-        second.until("there is a new leader", lambda: status(second).get("cluster", {}).get("writer") in (
-            second.host + ":3000", third.host + ":3000"))
+
+        def has_new_leader():
+            leader = status(second).get("cluster", {}).get("writer")
+            return leader in (second.host + ":3000", third.host + ":3000")
+        second.until("there is a new leader", has_new_leader)
         self.expect(second.request("PUT", "/object", b"content"), 201)
 
     def test_a_stop_waits_for_the_disks(self):
@@ -229,12 +267,12 @@ class SleepingDisks(FailoverTest):
         self.await_rest(disks[1:])
         # This file identifies the disk to the store.
         os.unlink(disks[1].path + "/larder/volume/.larder/id")
-        self.await_report(machine)
+        self.await_report_of_third_disk(machine)
 
     def test_a_hung_disk_is_found_once_it_is_used(self):
         machine, disks = self.one_machine()
         self.await_rest(disks[1:])
         disks[1].spin_up(50)  # This is too long for a spin-up, so the disk counts as hung.
         self.expect(machine.request("PUT", "/object", b"content"), 201)
-        self.await_report(machine)
-        machine.settle(120)
+        self.await_report_of_third_disk(machine)
+        machine.settle(seconds=120)

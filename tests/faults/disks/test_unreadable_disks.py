@@ -19,7 +19,9 @@ from timing import has_speed_limit, speed_limit
 import slow_disk
 from command_runner import run_command
 
-FIBMAP, BLOCK = 1, 4096  # The ioctl FIBMAP tells where on the disk a file's block is.
+FIBMAP = 1  # This ioctl tells where on the disk a file's block is.
+BLOCK = 4096
+SECTOR = 512
 
 
 @unittest.skipIf(slow_disk.missing("ext4"), slow_disk.missing("ext4"))
@@ -30,7 +32,7 @@ class UnreadableDisks(FailoverTest):
         self.addCleanup(shutil.rmtree, folder)
         disks = []
         for name in "abc":
-            disks.append(slow_disk.SlowDisk(folder, name, "ext4", 256))
+            disks.append(slow_disk.SlowDisk(folder, name, "ext4", megabytes=256))
             self.addCleanup(disks[-1].close)
         self.disk = disks[1]
 
@@ -49,11 +51,11 @@ class UnreadableDisks(FailoverTest):
         """Returns the number of machines that may fail."""
         return status(self.first)["survives"]["zones"]
 
-    def volume(self):
+    def second_volume(self):
         return next(volume for volume in self.first.volumes() if volume["host"] == "store2")
 
-    def states(self):
-        return {disk["state"] for disk in self.volume()["subvolumes"].values()}
+    def disk_states(self):
+        return {disk["state"] for disk in self.second_volume()["subvolumes"].values()}
 
     def start_sleeping_store(self):
         """The wake hours begin about six hours from now, so larder leaves the idle disks alone."""
@@ -67,10 +69,10 @@ class UnreadableDisks(FailoverTest):
         self.first.until("the disk rests", is_resting)
 
     def assert_third_must_stay(self):
-        self.assertRegex(self.first.run_larder("ok-to-stop", "store3", exit_status=1).output,
+        self.assertRegex(self.first.run_larder("ok-to-stop", "store3", exit_status=1).stdout,
                          r"Do not stop or replace store3: \d+ objects? cannot be read without it")
 
-    def test_a_bad_sector_and_then_a_dead_disk(self):
+    def test_a_disk_stays_up_with_a_bad_sector_until_every_read_fails(self):
         self.start_store()
         run_command("sync", "--file-system", self.disk.path)
 
@@ -78,43 +80,48 @@ class UnreadableDisks(FailoverTest):
         # up.
         with open(self.disk.path + "/larder/volume/.larder/id") as identity:
             block, = struct.unpack("i", fcntl.ioctl(identity, FIBMAP, struct.pack("i", 0)))
-            self.disk.fail_reads(block * BLOCK, block * BLOCK + 512)
+            self.disk.fail_reads(block * BLOCK, block * BLOCK + SECTOR)
             os.posix_fadvise(identity.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
-        self.first.until("the error is counted", lambda: self.volume()["subvolumes"][""]["errors"])
+        self.first.until("the error is counted", lambda: self.second_volume()["subvolumes"][""]["errors"])
         self.assertIn("store3 may be stopped or replaced",
-                      self.first.run_larder("ok-to-stop", "store3").output)
-        self.assertEqual(self.states(), {"up"})
+                      self.first.run_larder("ok-to-stop", "store3").stdout)
+        self.assertEqual(self.disk_states(), {"up"})
 
         self.disk.fail_reads()
-        self.first.until("the disk is down", lambda: self.states() == {"down"})
+        self.first.until("the disk is down", lambda: self.disk_states() == {"down"})
 
     @has_speed_limit
     def test_an_idle_disk_dies(self):
         self.start_store()
+
+        # No client sends a request, so only larder's own checks can find the failure.
         began = time.monotonic()
         self.disk.fail_reads()
-        self.first.until("the disk is down", lambda: self.states() == {"down"})
+        self.first.until("the disk is down", lambda: self.disk_states() == {"down"})
         self.first.until("no machine may fail", lambda: self.spare_machines() == 0)
         speed_limit("seconds until a dead disk is down", time.monotonic() - began, 30)
         self.assert_third_must_stay()
 
         self.assertIn("store2 may be stopped or replaced",
-                      self.first.run_larder("ok-to-stop", "store2").output)
+                      self.first.run_larder("ok-to-stop", "store2").stdout)
         self.assert_readable(self.first, self.stored)
-        self.disk.fail_reads(0, 0)  # The range is empty, so all reads succeed again.
+
+        self.disk.fail_reads(start=0, end=0)  # The range is empty, so all reads succeed again.
         # A disk that has had an I/O error returns as read-only.
-        self.first.until("the disk is back", lambda: self.states() == {"read-only"})
+        self.first.until("the disk is back", lambda: self.disk_states() == {"read-only"})
 
     def test_a_sleeping_disk_is_read_before_a_machine_is_given_up(self):
         self.start_sleeping_store()
-        self.assertIn("assumes that the sleeping disks still work", self.first.run_larder("status").output)
+        self.assertIn("assumes that the sleeping disks still work", self.first.run_larder("status").stdout)
         self.disk.fail_reads()
         self.third.stop()
-        self.assertRegex(self.first.run_larder("remove-volume", "--lost", "store3", exit_status=1).output,
+
+        # Only a read of the sleeping disk can show that some objects now depend on the third machine.
+        self.assertRegex(self.first.run_larder("remove-volume", "--lost", "store3", exit_status=1).stderr,
                          r"\d+ objects? will be lost")
 
-    def test_a_sleeping_disk_hangs(self):
+    def test_a_sleeping_disk_that_hangs_does_not_count_as_a_replica(self):
         self.start_sleeping_store()
         self.disk.spin_up(50)  # The next access takes 50 seconds, but larder waits only 20 for a spin-up.
         self.assert_third_must_stay()
-        self.first.until("the disk is back", lambda: self.states() == {"up"})
+        self.first.until("the disk is back", lambda: self.disk_states() == {"up"})

@@ -19,10 +19,13 @@ class CodedForecastTest(CodedSpaceTest):
         promised = cluster.admin("/admin/status")["room"]["fits_coded"]
 
         # The store is filled until it keeps refusing uploads.
-        stored = refusals = 0
+        stored = 0
+        refusals = 0
         while refusals < 40:  # A disk that is nearly full refuses only the keys that belong on it.
             key = "/%d-%d" % (stored, refusals)
-            if self.expect(cluster.put(key, content(key, SIZE)), 201, 503, 507).status != 201:
+            response = cluster.put(key, content(key, SIZE))
+            self.expect(response, 201, 503, 507)
+            if response.status != 201:
                 refusals += 1
                 continue
             stored += SIZE

@@ -20,24 +20,31 @@ SIZE = RESERVE * 6 // 10
 
 class FullConversionTest(CodedSpaceTest):
     def keys_on(self, cluster, prefix, volumes, count):
-        """Returns keys whose replicas belong on exactly these volumes."""
-        def belongs(key):
+        """Returns keys whose replicas belong on exactly these volumes. It tries each key with an upload."""
+        keys = []
+        for number in itertools.count():
+            key = f"{prefix}{number}"
             self.expect(cluster.put(key, b"x"), 201)
             holders = {cluster.volume_of(place) for place in cluster.record(key)["volumes"]}
             self.expect(cluster.delete(key), 204)
-            return holders == set(volumes)
-        return list(itertools.islice(filter(belongs, (prefix + str(n) for n in itertools.count())), count))
+
+            if holders == set(volumes):
+                keys.append(key)
+            if len(keys) == count:
+                return keys
 
     def test_disks_that_have_only_taken_fragments_still_convert_their_replicas(self):
         cluster = self.small_store(RESERVE, volumes=6)
         # This is the worst order, because the first objects free nothing on the last three disks.
-        keys = self.keys_on(cluster, "/a/", cluster.volumes[:3], 4)
-        keys += self.keys_on(cluster, "/b/", cluster.volumes[3:], 4)
+        keys = self.keys_on(cluster, "/a/", cluster.volumes[:3], count=4)
+        keys += self.keys_on(cluster, "/b/", cluster.volumes[3:], count=4)
         for key in keys:
             self.expect(cluster.put(key, content(key, SIZE)), 201)
         cluster.settle()
         self.leave_free(cluster, RESERVE, *cluster.volumes)
+
         self.restart_with(cluster, "--erasure", "4+2", "--erasure-pause", "100ms", ready=False)
+
         for key in reversed(keys):
             wait_labels(cluster, key, labels_of("4+2"))
             self.assert_reads(cluster, key, content(key, SIZE))
@@ -51,6 +58,7 @@ class FullConversionTest(CodedSpaceTest):
         self.expect(cluster.put("/first", content(1, SIZE)), 201)
         trap.wait()
         self.expect(cluster.put("/second", content(2, SIZE)), 201)
+
         # The first conversion lasts at least five seconds, while a client is active.
         for _ in range(100 * SLOW):
             self.expect(cluster.get("/absent"), 404)
@@ -70,10 +78,13 @@ class FullConversionTest(CodedSpaceTest):
         trap.wait()
         self.leave_free(cluster, RESERVE, *cluster.volumes)
 
+        # While a conversion is pending, the client is asked to try again.
         def upload():
             return self.s3.put(self.bucket + "/more", content(2, 2 * SIZE))
         wait_for("the upload gets 503", lambda: upload().status == 503, every=0.2)
         self.assert_s3_error(upload(), 503, "SlowDown")
+
+        # The conversion does not free enough for this upload, and nothing else is left to convert.
         trap.release()
         wait_labels(cluster, "/backlog", labels_of("2+1"))
         wait_for("the store is full for good", lambda: upload().status == 507, every=0.5)

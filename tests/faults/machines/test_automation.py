@@ -22,8 +22,9 @@ import table
 from waiting import wait_for
 from write_once import Client
 
-# These are names of methods. means.rounds() returns its second argument in the soak, and otherwise its first.
-FAULTS = means.rounds(("late_disk",), ("restarted", "killed", "wiped", "late_disk", "without_mounts"))
+# These are names of methods. The soak, which is the long run of this suite, uses the `full` values.
+FAULTS = means.rounds(short=("late_disk",),
+                      full=("restarted", "killed", "wiped", "late_disk", "without_mounts"))
 
 
 @real_timeouts
@@ -89,28 +90,50 @@ class Automation(OrchestratedTest):
     def plan(self):
         """Each round has every fault, and replaces all machines in turn."""
         steps = []
-        for _ in range(means.rounds(1, 5)):
+        for _ in range(means.rounds(short=1, full=5)):
             steps += [[(fault, self.rng.choice(self.pods))] for fault in FAULTS]
             steps.append([("wiped", machine) for machine in self.rng.sample(self.pods, 3)])
         self.rng.shuffle(steps)
         return list(itertools.chain(*steps))
 
-    def test_guided_by_the_probe(self):
-        self.seed = means.seed()
-        print("FAULTS_SEED=%d" % self.seed)
-        self.rng, machines = random.Random(self.seed), self.new_pods(3)
+    def start_store(self):
+        """Also sets the attributes from which the clients learn how to reach the store."""
+        machines = self.new_pods(3)
         for machine in machines:
             machine.more["master"] = ["--down-after=5s", "--grace=1s"]
         self.in_service = self.install(machines)
         self.headers = basic(":".join(machines[0].account()))
         self.endpoints = {machine: machine.s3() for machine in machines}
 
-        self.clients, stopping, plan = [Client(self, n) for n in range(2)], threading.Event(), self.plan()
-        for client in self.clients * means.rounds(50, 1000):
-            client.put()
-        self.assertTrue(all(client.expected for client in self.clients))
+    def add_report_row(self, faults, complaints):
+        lost = sum("is lost" in text for text in complaints)
+        table.add_row("automation replaces machines, guided by the probe",
+                      tried=faults,
+                      survived=0 if complaints else faults,
+                      operations=sum(client.operations for client in self.clients),
+                      acknowledged=sum(client.acknowledged for client in self.clients),
+                      lost=lost,
+                      wrong=len(complaints) - lost,
+                      keys=sum(len(client.expected) for client in self.clients),
+                      seed=self.seed,
+                      notes=", ".join(FAULTS))
+
+    def test_nothing_is_lost_if_automation_waits_for_the_probe(self):
+        self.seed = means.seed()
+        print("FAULTS_SEED=%d" % self.seed)
+        self.rng = random.Random(self.seed)
+        self.start_store()
+        plan = self.plan()
+
+        self.clients = [Client(self, number) for number in range(2)]
+        for _ in range(means.rounds(short=50, full=1000)):
+            for client in self.clients:
+                client.put()
+        for client in self.clients:
+            self.assertTrue(client.expected, "the store has accepted no object")
 
         # The clients keep working during the faults.
+        stopping = threading.Event()
         with concurrent.futures.ThreadPoolExecutor() as pool:
             runs = [pool.submit(client.run, stopping) for client in self.clients]
             try:
@@ -119,21 +142,17 @@ class Automation(OrchestratedTest):
                     getattr(self, fault)(machine)
             finally:
                 stopping.set()
+        for run in runs:
+            run.result()
 
         # Afterwards, every key must be in the state that was acknowledged.
-        for client, run in zip(self.clients, runs):
-            run.result()
+        for client in self.clients:
             for key in client.expected:
-                machines[0].until(f"{key} is readable or deleted",
-                                  lambda client=client, key=key: client.check(key))
+                self.pods[0].until(f"{key} is readable or deleted",
+                                   lambda client=client, key=key: client.check(key))
 
         complaints = sorted({text for client in self.clients for text in client.complaints})
-        lost = sum("is lost" in text for text in complaints)
-        table.add_row("automation replaces machines, guided by the probe", len(plan),
-                      0 if complaints else len(plan), sum(client.operations for client in self.clients),
-                      sum(client.acknowledged for client in self.clients), lost, len(complaints) - lost,
-                      keys=sum(len(client.expected) for client in self.clients), seed=self.seed,
-                      notes=", ".join(FAULTS))
+        self.add_report_row(len(plan), complaints)
         self.assertEqual(complaints[:20], [])
         self.assertTrue(any(client.large for client in self.clients))  # The load included large S3 uploads.
 

@@ -37,12 +37,12 @@ from survival import BLOCK, Inspector, describe, determine, needed
 from waiting import wait_for
 from write_once import Client
 
-# These are names of methods. means.rounds() returns its second argument in the soak, and otherwise its first.
+# These are names of methods. The soak, which is the long run of this suite, uses the `full` values.
 FAULTS = means.rounds(
-    ("flipped_bits", "wiped", "removed_disk", "rebuilt"),
-    ("flipped_bits", "wiped") * 3 + ("dead_disk", "filled") * 2
+    short=("flipped_bits", "wiped", "removed_disk", "rebuilt"),
+    full=("flipped_bits", "wiped") * 3 + ("dead_disk", "filled") * 2
     + ("killed", "restarted", "removed_disk", "rebuilt"))
-PAUSE = means.rounds(1, 0.2)  # The seconds between a client's steps.
+PAUSE = means.rounds(short=1, full=0.2)  # The seconds between a client's steps.
 WARNING_OUTLASTS = 15  # The seconds for which the probes fail after the last upload to one machine.
 ADVICE_FOR_SPACE = re.compile(r"add a (disk|volume)|free (up |some )?space", re.IGNORECASE)
 
@@ -54,7 +54,9 @@ class SteadyClient(Client):
 
     def __init__(self, test, number, goal):
         super().__init__(test, number)
-        self.goal, self.steps, self.kept = goal, 0, set()
+        self.goal = goal
+        self.steps = 0
+        self.kept = set()
 
     def size(self):
         return sum(len(body) for body in self.expected.values() if body)
@@ -62,7 +64,8 @@ class SteadyClient(Client):
     def put_blocks(self):
         """Most of these objects are so large that even their fragments have block checksums."""
         least = needed(self.test.layout.code or "replica") * MIB if self.rng.random() < 0.75 else MIB
-        self.rng.choice((self.put, self.put_large))(least + self.rng.randrange(8 * BLOCK, MIB))
+        put = self.rng.choice((self.put, self.put_large))
+        put(size=least + self.rng.randrange(8 * BLOCK, MIB))
 
     def load(self):
         """A full store may refuse uploads, so the number of attempts is limited."""
@@ -86,7 +89,7 @@ class SteadyClient(Client):
 
 @real_timeouts
 class DrawnStores(DrawnStoreTest):
-    """The keys in `rotten` have flipped bits that no scrub has searched for yet. The probes need a moment
+    """The keys in `corrupted` have flipped bits that no scrub has searched for. The probes need a moment
     to notice a newly found corrupt file, so such a key stays in `recovering` until it has been safe, or a
     machine has started."""
 
@@ -115,12 +118,17 @@ class DrawnStores(DrawnStoreTest):
 
     def await_safety(self):
         """Waits until all probes pass, and judges them by the files."""
-        keys, refusals, unsafe_since = set(self.objects()) - self.rotten, [], None
+        keys = set(self.objects()) - self.corrupted
+        refusals = []
+        unsafe_since = None
 
         def is_safe():
             nonlocal unsafe_since
-            refusals[:] = [f"{machine.host}: {text}" for machine in self.pods
-                           for code, text in [probe(machine)] if code != 200]
+            refusals.clear()
+            for machine in self.pods:
+                code, text = probe(machine)
+                if code != 200:
+                    refusals.append(f"{machine.host}: {text}")
             if refusals:
                 unsafe_since = None
                 return False
@@ -140,29 +148,42 @@ class DrawnStores(DrawnStoreTest):
     def await_with_advice(self, what, condition, advice):
         """A wait must end, unless a disk is full or missing, and the advice says so. The test then makes
         space, once the files show that the repairs make no progress."""
-        def has_ended():
-            nonlocal due, fewest
-            if condition():
-                return "ended"
-            lacks_space = self.has_full_disk() or self.machine_that_lacks_a_disk()
-            if time.monotonic() < due or not lacks_space or not ADVICE_FOR_SPACE.search(advice()):
-                return None
-            due, before = time.monotonic() + 2 * SLOW * min(4, patience()), fewest
-            fewest = len(self.endangered(keys, [machine.disks for machine in self.pods]))
-            return fewest >= before and "full"
-        keys, warning = set(self.objects()), 0
+        keys = set(self.objects())
+        extra_seconds = 0
         try:
             for _ in range(3 * len(self.pods)):
-                due, fewest = time.monotonic() + 2 * SLOW * min(4, patience()) + warning, math.inf
-                if wait_for(what, has_ended, every=0.2) == "ended":
+                if self.await_end_or_lack_of_space(what, condition, advice, keys, extra_seconds) == "ended":
                     return
                 print(advice())
-                warning = WARNING_OUTLASTS if "recent uploads" in advice() else 0
+                extra_seconds = WARNING_OUTLASTS if "recent uploads" in advice() else 0
                 self.make_space()
             self.fail(f"more space does not end the wait until {what}")
         except AssertionError as error:
             free = {disk.name: disk.free() // MIB for disk in self.all_disks()}
             raise AssertionError(f"{error}\n{advice()}\nfree MiB: {free}\n{self.status()}") from error
+
+    def await_end_or_lack_of_space(self, what, condition, advice, keys, extra_seconds):
+        """Returns "ended" if the condition holds, or "full" if the repair of `keys` is stuck for space."""
+        def time_of_next_count():
+            return time.monotonic() + 2 * SLOW * min(4, patience())
+
+        next_count = time_of_next_count() + extra_seconds
+        endangered = math.inf
+
+        def outcome():
+            nonlocal next_count, endangered
+            if condition():
+                return "ended"
+
+            lacks_space = self.has_full_disk() or self.machine_that_lacks_a_disk()
+            if time.monotonic() < next_count or not lacks_space or not ADVICE_FOR_SPACE.search(advice()):
+                return None
+
+            next_count = time_of_next_count()
+            endangered_before = endangered
+            endangered = len(self.endangered(keys, [machine.disks for machine in self.pods]))
+            return "full" if endangered >= endangered_before else None
+        return wait_for(what, outcome, every=0.2)
 
     def has_full_disk(self):
         """A disk counts as full if the largest object does not fit."""
@@ -212,11 +233,11 @@ class DrawnStores(DrawnStoreTest):
         """Follows larder-by-hand(7), 'Scrub before a planned replacement'."""
         def is_clean():
             code = self.try_larder("scrub", "--wait", "--patience", "10s").exit_status
-            self.await_readable(self.rotten)
+            self.await_readable(self.corrupted)
             return code == 0
-        if self.rotten:
+        if self.corrupted:
             self.await_with_advice("a scrub leaves no problem", is_clean, self.problems)
-            self.rotten = set()
+            self.corrupted = set()
             self.await_safety()
 
     # --- Faults ---
@@ -231,7 +252,7 @@ class DrawnStores(DrawnStoreTest):
         machine.stop(how)
         self.await_steps(2)
         yield
-        self.recovering &= self.rotten
+        self.recovering &= self.corrupted
         self.launch(machine)
         machine.await_banner()
         self.limit_first_disk(machine)
@@ -259,7 +280,7 @@ class DrawnStores(DrawnStoreTest):
 
     def dead_disk(self, machine):
         """The disk fails without warning, unless the flipped bits have left an object no margin for that."""
-        if self.endangered(self.rotten, [[disk] for disk in self.all_disks()]):
+        if self.endangered(self.corrupted, [[disk] for disk in self.all_disks()]):
             self.scrub()
         disk = self.rng.choice(machine.disks)
         print("      " + disk.name)
@@ -271,7 +292,7 @@ class DrawnStores(DrawnStoreTest):
 
     def removed_disk(self, _):
         """Removes a disk that has died, as in larder-by-hand(7), 'The jobs'."""
-        if self.endangered(self.rotten, [[disk] for disk in self.all_disks()]):
+        if self.endangered(self.corrupted, [[disk] for disk in self.all_disks()]):
             self.scrub()
         disk = self.rng.choice([disk for disk in self.all_disks() if not disk.is_first])
         print("      " + disk.name)
@@ -312,11 +333,11 @@ class DrawnStores(DrawnStoreTest):
 
     def flipped_bits(self, _):
         """Corrupts some objects of each size, and reads half of them."""
-        objects = {key: body for key, body in self.objects().items() if key not in self.rotten}
+        objects = {key: body for key, body in self.objects().items() if key not in self.corrupted}
         for is_large in True, False:
             keys = [key for key, body in objects.items() if (len(body) > MIB) == is_large]
             for key in self.rng.sample(keys, min(4, len(keys))):
-                self.rotten.add(key)
+                self.corrupted.add(key)
                 self.recovering.add(key)
                 for client in self.clients:
                     client.kept.add(key)
@@ -356,7 +377,7 @@ class DrawnStores(DrawnStoreTest):
             wait_for("an object is converted", every=0.5, condition=lambda: any(
                 file.form != "replica" for item in self.objects().items() for file in self.files(*item)))
 
-    def play(self):
+    def inject_faults_under_load(self):
         stopping = threading.Event()
         with concurrent.futures.ThreadPoolExecutor() as pool:
             self.runs = [pool.submit(client.run, stopping) for client in self.clients]
@@ -372,18 +393,25 @@ class DrawnStores(DrawnStoreTest):
         for run in self.runs:
             run.result()
 
-    def judge(self):
+    def assert_all_objects_are_intact(self):
         """No fault has left a block undetermined, so every object must be readable, even before a scrub."""
         self.await_readable({key for client in self.clients for key in client.expected})
-        self.assertEqual(sorted({text for client in self.clients for text in client.complaints})[:20], [])
+        complaints = sorted({text for client in self.clients for text in client.complaints})
+        self.assertEqual(complaints[:20], [])
+
+        # After a scrub and its repairs, no corrupt file may be left.
         self.scrub()
         self.await_with_advice("the status reports no problem", lambda: self.status().exit_status == 0,
                                self.problems)
         self.await_safety()
-        self.assertEqual([f"{key}: {describe(files)}" for key, body in self.objects().items()
-                          for files in [self.files(key, body)] if any(file.bad for file in files)], [])
+        still_corrupt = []
+        for key, body in self.objects().items():
+            files = self.files(key, body)
+            if any(file.bad for file in files):
+                still_corrupt.append(f"{key}: {describe(files)}")
+        self.assertEqual(still_corrupt, [])
 
-    def judge_rest(self):
+    def assert_store_comes_to_rest(self):
         """The store must come to rest while it is healthy, and after deletions that a stopped machine
         misses."""
         print("      healthy:", resting.await_rest(self.pods))
@@ -398,18 +426,28 @@ class DrawnStores(DrawnStoreTest):
 
     def run_store(self, is_coded, fixed_seed, layout=None, faults=FAULTS):
         """Tests one store. It is drawn from `fixed_seed`, except in the soak or if FAULTS_SEED is set."""
-        self.seed, self.began = means.seed(fixed_seed), time.monotonic()
+        self.seed = means.seed(fixed_seed)
+        self.began = time.monotonic()
         self.rng = random.Random(f"{self.seed} {is_coded}")
-        self.layout, self.faults = layout or Layout.draw(self.rng, is_coded), faults
+        self.layout = layout or Layout.draw(self.rng, is_coded)
+        self.faults = faults
         print(f"FAULTS_SEED={self.seed}: {self.layout}", flush=True)
-        self.inspector, self.recovering, self.rotten = Inspector(), set(), set()
-        self.events, self.checks, self.flips, self.runs = collections.Counter(), 0, 0, []
+
+        self.inspector = Inspector()
+        self.recovering = set()
+        self.corrupted = set()
+        self.runs = []  # This has a future for each client's thread.
+        # These three counts are only for the report.
+        self.events = collections.Counter()
+        self.checks = 0
+        self.flips = 0
+
         self.prepare()
         has_survived = False
         try:
-            self.play()
-            self.judge()
-            self.judge_rest()
+            self.inject_faults_under_load()
+            self.assert_all_objects_are_intact()
+            self.assert_store_comes_to_rest()
             has_survived = True
         finally:
             self.add_row(has_survived)
@@ -419,24 +457,26 @@ class DrawnStores(DrawnStoreTest):
         complaints = {text for client in self.clients for text in client.complaints}
         lost = sum("is lost" in text for text in complaints)
         events = ", ".join(f"{count} {event}" for event, count in sorted(self.events.items()))
-        table.add_row(f"a drawn store: {self.layout}", faults, faults if has_survived else 0,
-                      sum(client.operations for client in self.clients),
-                      sum(client.acknowledged for client in self.clients), lost, len(complaints) - lost,
+        table.add_row(f"a drawn store: {self.layout}", tried=faults, survived=faults if has_survived else 0,
+                      operations=sum(client.operations for client in self.clients),
+                      acknowledged=sum(client.acknowledged for client in self.clients),
+                      lost=lost, wrong=len(complaints) - lost,
                       keys=sum(len(client.expected) for client in self.clients), seed=self.seed,
                       notes=f"{events}; {self.flips} bits; {self.checks} checks of the files; "
                             f"{time.monotonic() - self.began:.0f} s")
 
     def test_replicas(self):
-        self.run_store(False, 6)
+        self.run_store(is_coded=False, fixed_seed=6)
 
-    def test_code(self):
-        self.run_store(True, 24)
+    def test_an_erasure_coded_store_survives_the_faults(self):
+        self.run_store(is_coded=True, fixed_seed=24)
 
-    def test_rest_without_a_spare_disk(self):
+    def test_a_store_without_a_spare_disk_comes_to_rest(self):
         """Most drawn stores can replace an absent machine's replicas. This one cannot."""
-        # Three machines have a disk of 40 MiB each. They keep three replicas without a code, are 30% full,
-        # and run with --down-after=5s.
-        self.run_store(False, 1, Layout([[40]] * 3, 3, None, 0.3, "5s"), faults=())
+        one_disk_of_40_mib = [40]
+        layout = Layout(machines=[one_disk_of_40_mib] * 3, replicas=3, code=None, fullness=0.3,
+                        down_after="5s")
+        self.run_store(is_coded=False, fixed_seed=1, layout=layout, faults=())
 
 
 if __name__ == "__main__":

@@ -10,20 +10,21 @@ from failover import status
 from timing import has_speed_limit, real_timeouts, speed_limit
 
 import sdk_clients
-from faulty_machines import FaultyMachinesTest
+from faulty_machines import FaultyMachinesTest, describe_fault
 
 
 @real_timeouts
 class Restarts(FaultyMachinesTest):
     maxDiff = None
 
-    def grow(self):
+    def grow_to_three_machines(self):
         """The first machine's master restarts as the store grows, so its clients may see errors."""
         first = self.machines[0]
         self.start_first()
         sdk_clients.create_bucket(self, first)
         self.join(self.machines[1], first)
         first.until("the store keeps two replicas", lambda: status(first).get("replicas") == 2)
+
         with sdk_clients.Clients(self, [first]) as clients:
             clients.await_progress()
             self.join(self.machines[2], first)
@@ -31,16 +32,18 @@ class Restarts(FaultyMachinesTest):
             clients.await_progress()
         clients.report("the third machine joins")
         # A request may have failed, but none may have returned wrong data.
-        self.assertEqual([call for call in clients.errors() if "AssertionError" in call.error], [])
+        wrong_reads = [call for call in clients.errors() if "AssertionError" in call.error]
+        self.assertEqual(wrong_reads, [])
+
         first.until("every disk has the object that boto3 reads", lambda: all(
             machine.holds("a", [sdk_clients.FIXED]) for machine in self.machines))
 
     @has_speed_limit
-    def test_one_at_a_time(self):
+    def test_clients_of_the_other_machines_notice_no_restart(self):
         sdk_clients.need_clients()
-        self.grow()
+        self.grow_to_three_machines()
         for machine, leading in self.each_machine():
-            what = "%s, %s, restarted" % (machine.host, "leader" if leading else "follower")
+            what = describe_fault("restarted", machine, leading)
             with sdk_clients.Clients(self, self.others(machine)) as clients:
                 if leading:
                     clients.prepare_uploads()

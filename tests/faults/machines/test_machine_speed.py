@@ -19,11 +19,12 @@ from timing import has_speed_limit, real_timeouts, speed_limit
 
 import sdk_clients
 import secure
-from faulty_machines import FaultyMachinesTest, master_of
+from faulty_machines import FaultyMachinesTest, describe_fault, master_of
 from versioned_workload import s3_request
 from waiting import wait_for
 
-INTERVAL = 0.2
+APIS = "S3", "native"
+INTERVAL = 0.2  # The seconds between a probe's requests.
 IDLE_SECONDS = 20
 SYNCS = "fsync,fdatasync,syncfs,sync,msync,sync_file_range"
 LIMITS = {"GET": 3, "PUT": 10}  # Requests must succeed again within this many seconds.
@@ -34,13 +35,22 @@ class Probe(threading.Thread):
 
     def __init__(self, master, api, method):
         super().__init__(daemon=True)
-        self.master, self.api, self.method = master, api, method
-        self.stopping, self.successes, self.failures = threading.Event(), [], []
+        self.master = master
+        self.api = api
+        self.method = method
+        self.stopping = threading.Event()
+        # These lists have the start and the end of each request.
+        self.successes = []
+        self.failures = []
 
     def request(self):
-        path, body = sdk_clients.FIXED, None
         if self.method == "PUT":
-            path, body = f"/{sdk_clients.BUCKET}/{os.urandom(8).hex()}", bytes(4096)
+            path = f"/{sdk_clients.BUCKET}/{os.urandom(8).hex()}"
+            body = bytes(4096)
+        else:
+            path = sdk_clients.FIXED
+            body = None
+
         start = time.monotonic()
         try:
             if self.api == "S3":
@@ -50,7 +60,11 @@ class Probe(threading.Thread):
                 status = fetch(self.method, url, body, secure.headers(path), timeout=10).status
         except OSError:
             status = None
-        (self.successes if status in (200, 201, 204) else self.failures).append((start, time.monotonic()))
+
+        if status in (200, 201, 204):
+            self.successes.append((start, time.monotonic()))
+        else:
+            self.failures.append((start, time.monotonic()))
 
     def run(self):
         requests = []
@@ -63,8 +77,9 @@ class Probe(threading.Thread):
     def outage(self, began, ended):
         """Returns the longest time without a success, or the time until requests no longer failed or hung."""
         ends = sorted([began, *(end for _, end in self.successes if began < end < ended), ended])
-        return max([later - earlier for earlier, later in zip(ends, ends[1:])]
-                   + [start - began for start, _ in self.failures if start < ended])
+        gaps_between_successes = [later - earlier for earlier, later in zip(ends, ends[1:])]
+        times_until_failures = [start - began for start, _ in self.failures if start < ended]
+        return max(gaps_between_successes + times_until_failures)
 
 
 def cpu_seconds(pids):
@@ -78,7 +93,7 @@ def cpu_seconds(pids):
 class MachineSpeed(FaultyMachinesTest):
     maxDiff = None
 
-    def begin(self):
+    def start_store(self):
         sdk_clients.need_clients()
         for machine in self.machines:
             machine.more = {"master": ["--audit-days=30"], "volume": ["--scrub-days=30"]}
@@ -89,7 +104,7 @@ class MachineSpeed(FaultyMachinesTest):
 
     def measure(self, fault, victim, what):
         probes = [Probe(master_of(machine), api, method) for machine in self.others(victim)
-                  for api in ("S3", "native") for method in LIMITS]
+                  for api in APIS for method in LIMITS]
         with sdk_clients.Clients(self, self.others(victim)) as clients:
             clients.prepare_uploads()
             clients.await_progress()
@@ -97,10 +112,11 @@ class MachineSpeed(FaultyMachinesTest):
                 self.addCleanup(probe.stopping.set)
                 probe.start()
             wait_for("every probe succeeds", lambda: all(probe.successes for probe in probes))
+
             began = time.monotonic()
             with getattr(self, fault)(victim):
                 clients.release_uploads()
-                self.await_takeover(victim)
+                self.await_failover(victim)
                 clients.await_progress()
                 # The fault outlasts the limit, so that a longer outage would show.
                 time.sleep(max(2, began + LIMITS["PUT"] + 1 - time.monotonic()))
@@ -110,22 +126,24 @@ class MachineSpeed(FaultyMachinesTest):
                 for probe in probes:
                     probe.join()
             self.await_recovery()
+
         with self.subTest(what):
             clients.check(what)
             speed_limit(what + ": seconds of the longest write", clients.longest("writes"), LIMITS["PUT"])
-        for api, method in dict.fromkeys((probe.api, probe.method) for probe in probes):
-            with self.subTest(f"{what}: {api} {method}"):
-                speed_limit(f"{what}: seconds until {api} {method}s resume", max(
-                    probe.outage(began, ended) for probe in probes
-                    if (probe.api, probe.method) == (api, method)), LIMITS[method])
+
+        for api in APIS:
+            for method, limit in LIMITS.items():
+                outages = [probe.outage(began, ended) for probe in probes
+                           if probe.api == api and probe.method == method]
+                with self.subTest(f"{what}: {api} {method}"):
+                    speed_limit(f"{what}: seconds until {api} {method}s resume", max(outages), limit)
 
     @has_speed_limit
-    def test_outages(self):
-        self.begin()
+    def test_requests_resume_soon_after_each_fault(self):
+        self.start_store()
         for fault in self.FAULTS:
             for victim, leading in self.each_machine():
-                self.measure(fault, victim,
-                             "%s, %s, %s" % (victim.host, "leader" if leading else "follower", fault))
+                self.measure(fault, victim, describe_fault(fault, victim, leading))
 
     def count_syncs(self, pids):
         log = self.machines[0].root / "syncs"
@@ -139,9 +157,9 @@ class MachineSpeed(FaultyMachinesTest):
         return len(re.findall(r"(?m)^\d+ +\w+\(", log.read_text()))
 
     @has_speed_limit
-    def test_idle_cost(self):
+    def test_idle_machines_use_little_processor_time_and_seldom_sync(self):
         means.need_strace()
-        self.begin()
+        self.start_store()
         time.sleep(IDLE_SECONDS)  # The masters sync and trim the log for a while after the last write.
 
         programs = {"supervisors": [machine.server.pid for machine in self.machines]}

@@ -4,6 +4,7 @@ The history must be linearizable, and no acknowledged write, delete or revocatio
 undone. A machine is sick if its master runs but cannot do its job, for example because its disk hangs. Each
 name in CAUSES is a context manager that causes such trouble. `victim / "a"` is the machine's directory.
 """
+import itertools
 import json
 import random
 import shutil
@@ -29,7 +30,7 @@ def status_for(machine, user):
 class SickHistory(SickMachinesTest):
     maxDiff = None
 
-    # --- The ledger of access keys ---
+    # --- Access keys. A `user` is an access key and its secret key, joined by a colon. ---
 
     def add_key(self, machine):
         """Each attempt has a new name, because a failed one may have taken effect."""
@@ -39,7 +40,7 @@ class SickHistory(SickMachinesTest):
             added = [json.loads(line) for line in lines if line.startswith("{")]
             return added and f"{name}:{added[0]['secret_key']}"
         user = machine.until("an access key is added", attempt)
-        self.valid[user] = True
+        self.is_key_valid[user] = True
         return user
 
     def revoke(self, machine, user):
@@ -48,54 +49,63 @@ class SickHistory(SickMachinesTest):
             text = machine.run_larder("key", "remove", user.partition(":")[0], exit_status=ANY).output
             return "from the store" in text or status_for(machine, user) == 403
         machine.until("an access key is revoked", is_revoked)
-        self.valid[user] = False
+        self.is_key_valid[user] = False
 
-    def check_keys(self):
+    def assert_every_machine_knows_the_keys(self):
         """Every machine must accept the valid access keys, and refuse the revoked ones."""
         for machine in self.machines:
-            for user, is_valid in self.valid.items():
+            for user, is_valid in self.is_key_valid.items():
                 status = machine.until(f"{machine.host} responds", lambda m=machine, u=user: status_for(m, u))
                 self.assertEqual(status, 200 if is_valid else 403, (machine.host, user))
 
     # --- The rounds ---
 
-    def work(self, load):
+    def await_ten_changes(self, load):
         """Waits until ten more changes have been acknowledged."""
         self.assertTrue(load.more(10), load.store.history.failures[:5])
 
-    def change_keys(self, witness, doomed):
-        self.revoke(witness, doomed)
+    def revoke_one_key_and_add_another(self, witness, key_to_revoke):
+        self.revoke(witness, key_to_revoke)
         self.add_key(witness)
 
     def fall_sick(self, load, victim, fault):
         witness = self.others(victim)[0]
-        doomed = self.add_key(witness)
+        key_to_revoke = self.add_key(witness)
         with getattr(self, fault)(victim):
-            self.await_isolation(victim, fault)
-            self.change_keys(witness, doomed)
-            self.work(load)
+            self.await_others_work_without(victim, fault)
+            self.revoke_one_key_and_add_another(witness, key_to_revoke)
+            self.await_ten_changes(load)
 
     def return_from_snapshot(self, load, victim):
         """The snapshot is that of a running machine, as a hypervisor would take it."""
         witness = self.others(victim)[0]
-        doomed = self.add_key(witness)
-        victim.until("its mirror has the access key",
-                     lambda: doomed.partition(":")[2] in (victim.home / "security/credentials").read_text())
+        key_to_revoke = self.add_key(witness)
+        _, _, secret_key = key_to_revoke.partition(":")
+        credentials = victim.home / "security/credentials"
+        victim.until("the victim's disk has the access key", lambda: secret_key in credentials.read_text())
+
         with self.frozen(victim):
             run_command("cp", "-a", victim / "a", victim / "snapshot")
         self.await_health()
-        self.change_keys(witness, doomed)
-        self.work(load)
+
+        # The snapshot lacks these changes.
+        self.revoke_one_key_and_add_another(witness, key_to_revoke)
+        self.await_ten_changes(load)
+
         with self.killed(victim):
             shutil.rmtree(victim / "a")
             (victim / "snapshot").rename(victim / "a")
-            self.await_takeover(victim)
-            self.work(load)
+            self.await_failover(victim)
+            self.await_ten_changes(load)
 
-    def test_history(self):
-        rng, self.valid, self.numbers = random.Random(self.seed), {}, iter(range(10 ** 6))
-        faults = rng.sample(sorted(CAUSES), means.rounds(1, len(CAUSES))) + ["snapshot"] * means.rounds(1, 4)
+    def test_no_acknowledged_change_is_undone(self):
+        self.is_key_valid = {}
+        self.numbers = itertools.count()
+        rng = random.Random(self.seed)
+        faults = rng.sample(sorted(CAUSES), means.rounds(short=1, full=len(CAUSES)))
+        faults += ["snapshot"] * means.rounds(short=1, full=4)
         rng.shuffle(faults)
+
         for machine in self.machines:
             machine.more["master"] = [*MASTER_OPTIONS, "--orphan-after=1s"]
         self.start_all()
@@ -103,15 +113,15 @@ class SickHistory(SickMachinesTest):
         store = MachineStore(self)
         with store.workload(self.seed) as load:
             for fault in faults:
-                self.work(load)
-                victim = self.choose(rng.random() < 0.6)  # The leader is the victim in 60% of the rounds.
+                self.await_ten_changes(load)
+                victim = self.choose(leading=rng.random() < 0.6)
                 print(fault, victim.host)
                 if fault == "snapshot":
                     self.return_from_snapshot(load, victim)
                 else:
                     self.fall_sick(load, victim, fault)
                 self.await_recovery()
-                self.check_keys()
+                self.assert_every_machine_knows_the_keys()
 
         # The manual advises a repair for a disk from a snapshot, and the audit removes its old files.
         store.settle()

@@ -6,6 +6,7 @@ apart from the store keeps its files in volume.old-TIME.
 
 Each machine has the directory "a", and its volume server has port 3001. `self.stored` has the objects that
 must exist, at first /photos/0 to /photos/4. assert_serves() adds one through a machine, and reads them all.
+`self.survivor` is the first machine and `self.lost` has the other two, unless a test chooses differently.
 """
 import shutil
 import unittest
@@ -23,6 +24,16 @@ from waiting import wait_for
 
 def problems(machine):
     return " ".join(f"{found['problem']} {found['advice']}" for found in status(machine).get("problems", []))
+
+
+def old_volumes(machine):
+    """Returns the directories in which a machine has set its files aside."""
+    return list((machine / "a").glob("volume.old-*"))
+
+
+def contents_set_aside(machine, key):
+    files = (machine / "a").glob("volume.old-*" + file_path(key) + "*")
+    return [file.read_bytes() for file in files]
 
 
 def tombstones(machine):
@@ -51,7 +62,7 @@ class Takeover(FaultyMachinesTest):
         survivor.run_larder("verify", "--repair", "--without", skipped)
         self.assert_serves(survivor)
 
-    def change_objects(self):
+    def add_objects_and_delete_photo_0(self):
         self.stored |= self.fill(self.survivor, objects(3, "/later/"))
         self.soon(lambda: self.survivor.request("DELETE", "/photos/0"), 204)
         del self.stored["/photos/0"]
@@ -94,7 +105,7 @@ class Takeover(FaultyMachinesTest):
         for machine in self.lost:
             self.kill_processes(machine, self.stop_processes(machine))
         self.take_over()
-        self.change_objects()
+        self.add_objects_and_delete_photo_0()
         self.assert_restarts_keep_it_writable()
 
         for machine in self.lost:
@@ -103,7 +114,7 @@ class Takeover(FaultyMachinesTest):
 
         # The status asks for `larder verify --repair` until that has run. This request outlasts the restarts
         # in which the masters have formed their cluster.
-        if not any(list((machine / "a").glob("volume.old-*")) for machine in self.lost):
+        if not any(old_volumes(machine) for machine in self.lost):
             self.assertIn("Run 'larder verify --repair'", problems(self.survivor))
         self.survivor.run_larder("verify", "--repair")
         self.assertNotIn("verify --repair", problems(self.survivor))
@@ -113,7 +124,7 @@ class Takeover(FaultyMachinesTest):
         for machine in self.lost:
             machine.stop()
         self.take_over()
-        self.change_objects()
+        self.add_objects_and_delete_photo_0()
 
         returning.start("a")
         advice = f"verify --repair --without {absent.host}:3001"
@@ -125,14 +136,14 @@ class Takeover(FaultyMachinesTest):
         absent.start("a")
         self.assert_reunited()
 
-        follower = self.choose(False)
+        follower = self.choose_follower()
         self.assertIn("Run 'larder verify --repair'", problems(follower))
         follower.run_larder("verify", "--repair")
         follower.until("the request ends", lambda: "verify --repair" not in problems(follower))
 
     def test_a_rebuild_ignores_the_deletions_that_the_survivor_missed(self):
         # The survivor is a follower, so that no new leader's claim changes the other disks.
-        self.survivor = self.choose(leading=False)
+        self.survivor = self.choose_follower()
         self.lost = self.others(self.survivor)
 
         # The other two machines record a deletion on their disks, while the survivor is down.
@@ -165,16 +176,17 @@ class Takeover(FaultyMachinesTest):
             self.soon(lambda: earlier.request("PUT", "/apart", b"apart"), 201)
 
             # The second machine takes over too, and knows nothing of the first one's writes.
-            self.survivor, self.lost, self.stored = later, [earlier, absent], common
+            self.survivor = later
+            self.lost = [earlier, absent]
+            self.stored = common
             self.take_over_while_stopped()
-            self.change_objects()
+            self.add_objects_and_delete_photo_0()
 
         absent.start("a")
         earlier.await_output("was used apart from the store")
         self.assert_reunited()
 
-        kept = (earlier / "a").glob("volume.old-*" + file_path("/apart") + "*")
-        self.assertIn(b"apart", [file.read_bytes() for file in kept])
+        self.assertIn(b"apart", contents_set_aside(earlier, "/apart"))
 
     def test_both_sides_of_a_partition_accept_writes(self):
         other = self.lost[0]
@@ -183,7 +195,7 @@ class Takeover(FaultyMachinesTest):
             other.until("the other side accepts a write",
                         lambda: other.request("PUT", "/apart", b"apart").status in (201, 204))
             self.soon(lambda: other.request("DELETE", "/photos/1"), 204)
-            self.change_objects()
+            self.add_objects_and_delete_photo_0()
             self.assert_restarts_keep_it_writable()
 
         for machine in self.lost:
@@ -193,14 +205,13 @@ class Takeover(FaultyMachinesTest):
         self.survivor.run_larder("scrub", "--wait")
 
         for machine in self.lost:
-            kept = (machine / "a").glob("volume.old-*" + file_path("/apart") + "*")
-            self.assertIn(b"apart", [file.read_bytes() for file in kept])
-            self.survivor.until(f"the status names the files on {machine.host}", lambda machine=machine:
-                                f"{machine.host} has set old files aside" in problems(self.survivor))
+            self.assertIn(b"apart", contents_set_aside(machine, "/apart"))
+            notice = f"{machine.host} has set old files aside"
+            self.survivor.until(f"the status names the files on {machine.host}",
+                                lambda notice=notice: notice in problems(self.survivor))
 
         # The object that only the other side had accepted can be recovered from the files that it set aside.
-        old_volumes = (other / "a").glob("volume.old-*")
-        other.run_larder("recover", "--unknown", "/apart", *old_volumes, exit_status=ANY)
+        other.run_larder("recover", "--unknown", "/apart", *old_volumes(other), exit_status=ANY)
         self.stored["/apart"] = b"apart"
         self.assert_serves(self.survivor)
 

@@ -15,21 +15,25 @@ from s3 import with_endpoint
 
 
 class MasterPowerTest(EventTest):
-    def test_the_index_disk_loses_power(self):
-        disks, rng = disks_for(self, "ext4"), random.Random(means.seed())
+    def test_a_pending_md5_is_completed_after_the_index_loses_power(self):
+        disks = disks_for(self, "ext4")
+        rng = random.Random(means.seed())
         cluster = self.new_cluster(**with_endpoint(volumes=2, start=False))
-        cluster.master.argv[cluster.master.argv.index("--db") + 1] = disks.place("index")
+        # Only the index is on the disk that loses power.
+        argv = cluster.master.argv
+        argv[argv.index("--db") + 1] = disks.place("index")
         start_together(cluster.volumes)
         cluster.start_master()
+
         self.use_new_bucket(cluster.master)
         self.postpone_md5s(cluster)
-        busy = self.keep_busy(cluster.master)  # With TEST_CODED=1, the upload postpones nothing.
+        stop_requests = self.keep_busy(cluster.master)  # With TEST_CODED=1, the upload postpones nothing.
         key = self.bucket + "/k"
 
         # The power fails right after the response, before a later commit can sync the index.
         self.put_in_parts(key, PARTS)
         disks.power_off([cluster.master], rng)
-        busy.set()  # This ends the requests of keep_busy().
+        stop_requests.set()
         self.assertEqual(self.stored_md5s(cluster, key), [None, None])
 
         # The master completes the MD5 after its restart.

@@ -1,8 +1,7 @@
 """A kill or a power cut before each sync, while a start moves or replaces the secrets.
 
-`larder server` keeps its secrets on its disks, or in --secrets-dir. Here, `self.a` and `self.bucket` are the
-store's two disks, and `self.keys` is a third disk for the secrets. in_force() returns the cluster secret, the
-CA, the CA's key and the access keys ("accounts") that a disk leads to.
+`larder server` keeps its secrets on its disks, or in --secrets-dir. in_force() returns the cluster secret,
+the CA, the CA's key and the access keys ("accounts") that a disk leads to.
 """
 import base64
 import itertools
@@ -32,18 +31,22 @@ class MovingSecrets(ServerTest):
     def setUp(self):
         means.need_strace()
         self.disks = disks_for(self, "ext4")
-        self.dirs = self.a, self.bucket, self.keys = [pathlib.Path(self.disks.place(name)) for name in "abk"]
+        self.first_disk = pathlib.Path(self.disks.place("a"))
+        self.second_disk = pathlib.Path(self.disks.place("b"))
+        self.secrets_dir = pathlib.Path(self.disks.place("k"))
+        self.dirs = [self.first_disk, self.second_disk, self.secrets_dir]
         self.store = self.local_machine()
-        self.store.options += [self.a, self.bucket, "--tls"]
-        self.keys.mkdir()
+        self.store.options += [self.first_disk, self.second_disk, "--tls"]
+        self.secrets_dir.mkdir()
 
-    def create(self, *options):
+    def create_store(self, *options):
+        """Creates a store with two objects, stops it, and returns its secrets."""
         self.store.start(*options, env=VARIABLES)
         self.stored = self.fill(self.store, objects(2))
         self.store.stop()
-        return in_force(self.a)
+        return in_force(self.first_disk)
 
-    def is_killed(self, options, sync):
+    def run_setup_until(self, options, sync):
         """Runs the setup, and kills it at the fsync with this number. Returns False if it finishes first."""
         self.store.prefix = ["strace", "-o", os.devnull, "-e", "trace=fsync",
                              "-e", f"inject=fsync:signal=KILL:when={sync}"]
@@ -60,49 +63,54 @@ class MovingSecrets(ServerTest):
             run_command("cp", "-a", directory, copy)
         for cuts_power in False, True:
             for sync in itertools.count(1):
+                # Each attempt begins with the original state of the three disks.
                 for directory, copy in copies.items():
                     shutil.rmtree(directory)
                     run_command("cp", "-a", copy, directory)
                 run_command("sync", "-f", *self.dirs)
-                is_killed = self.is_killed(options, sync)
-                for disk in self.disks.disks.values() if cuts_power else ():
-                    cut_power(disk)
+                is_killed = self.run_setup_until(options, sync)
+                if cuts_power:
+                    for disk in self.disks.disks.values():
+                        cut_power(disk)
+
                 self.store.run(*options, "--setup-only")
-                yield in_force(self.a)
+                yield in_force(self.first_disk)
                 if not is_killed:
                     break
             self.assertGreater(sync, 10)  # The setup was really interrupted at many points.
         self.store.start()
-        self.assertIn("Added 'app' to the store", self.store.run_larder("key", "add", "app").output)
+        self.assertIn("Added 'app' to the store", self.store.run_larder("key", "add", "app").stdout)
         self.assert_readable(self.store, self.stored)
 
-    def test_off_the_disks(self):
-        before = self.create()
-        for now in self.interruptions("--secrets-dir", self.keys):
-            self.assertEqual((now, private_files(self.a, self.bucket)), (before, []))
+    def test_an_interrupted_move_off_the_disks_keeps_the_secrets(self):
+        before = self.create_store()
+        for now in self.interruptions("--secrets-dir", self.secrets_dir):
+            self.assertEqual(now, before)
+            self.assertEqual(private_files(self.first_disk, self.second_disk), [])
 
-    def test_back_to_the_disks(self):
-        before = self.create("--secrets-dir", self.keys)
+    def test_an_interrupted_move_back_to_the_disks_keeps_the_secrets(self):
+        before = self.create_store("--secrets-dir", self.secrets_dir)
         for now in self.interruptions("--secrets-dir", ""):
             self.assertEqual(now, before)
-            self.assertTrue((self.bucket / "security-copy/secret").exists())
+            self.assertTrue((self.second_disk / "security-copy/secret").exists())
 
-    def replace(self, home, *options):
+    def check_replacement(self, home, *options):
         """Starts with a new cluster secret, whose prefix also asks for a new CA. Only the access keys may
         stay the same. `home` is the directory that must have the secrets afterwards."""
-        before = self.create()
+        before = self.create_store()
         write_secret(self.store)
         for now in self.interruptions("--secret", "secret", *options):
-            self.assertEqual([name for name in now if now[name] == before[name]], ["accounts"])
+            unchanged = [name for name in now if now[name] == before[name]]
+            self.assertEqual(unchanged, ["accounts"])
             # The old cluster secret and the old CA are revoked, and each has a fingerprint of 16 digits.
             self.assertEqual(len(self.store.record()["revoked"]), 2 * 16)
             previous = (home / "security/previous-secret").read_bytes()
             self.assertEqual(previous, base64.b64decode(before["secret"]))
-            for path in self.a / "security/ca.pem", self.bucket / "security-copy/ca.pem":
+            for path in self.first_disk / "security/ca.pem", self.second_disk / "security-copy/ca.pem":
                 self.assertEqual(path.read_text(), now["ca"])
 
-    def test_a_new_ca(self):
-        self.replace(self.a)
+    def test_an_interrupted_replacement_of_the_ca_completes(self):
+        self.check_replacement(self.first_disk)
 
-    def test_both_at_once(self):
-        self.replace(self.keys, "--secrets-dir", self.keys)
+    def test_an_interrupted_replacement_and_move_both_complete(self):
+        self.check_replacement(self.secrets_dir, "--secrets-dir", self.secrets_dir)

@@ -18,18 +18,22 @@ from s3 import with_endpoint
 class NotificationPowerTest(NotificationTest):
     def test_no_event_is_lost_or_invented(self):
         seed = means.seed()
-        disks, rng = disks_for(self, "ext4"), random.Random(seed)
+        disks = disks_for(self, "ext4")
+        rng = random.Random(seed)
         self.receiver = Receiver(self, fails_sometimes())
-        cluster = self.new_cluster(**with_endpoint("--webhooks", targets_file(app=self.receiver), volumes=1,
-                                             start=False))
-        cluster.master.argv[cluster.master.argv.index("--db") + 1] = disks.place("index")
+        options = with_endpoint("--webhooks", targets_file(app=self.receiver), volumes=1, start=False)
+        cluster = self.new_cluster(**options)
+        # Only the index is on the disk that loses power.
+        argv = cluster.master.argv
+        argv[argv.index("--db") + 1] = disks.place("index")
         start_together(cluster.volumes)
         cluster.start_master()
+
         self.use_new_bucket(cluster.master)
         self.notify(rule("app"))
 
         writers = Writers(self, [cluster.master], seed)
-        for _ in range(means.rounds(4, 8)):
+        for _ in range(means.rounds(short=4, full=8)):
             writers.more(rng.randrange(40, 100))
             disks.power_off([cluster.master], rng)
             cluster.start_master()

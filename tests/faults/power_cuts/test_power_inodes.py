@@ -11,21 +11,22 @@ from store import FaultTest
 
 
 class PowerInodesTest(FaultTest):
-    def test_ext4(self):
-        rng, rounds = random.Random(self.seed), means.rounds(3, 30)
+    def test_nothing_is_lost_while_empty_directories_are_removed(self):
+        rng = random.Random(self.seed)
+        rounds = means.rounds(short=3, full=30)
         disks = disks_for(self, "ext4")
         disk = os.path.dirname(disks.place("volume1"))
 
         # Empty files use up all but a third of the inodes.
-        found = os.statvfs(disk)
-        for number in range(found.f_favail - found.f_files // 3):
+        inodes = os.statvfs(disk)
+        for number in range(inodes.f_favail - inodes.f_files // 3):
             Path(disk, str(number)).touch()
         run_command("sync", "--file-system", disk)
 
         store = self.new_store(place=disks.place, volumes=1, replicas=1)
         with store.workload(self.seed, sizes=(200, 20000), weights=(10, 1)) as load:
             for _ in range(rounds):
-                load.more(rng.randrange(40, 120))
+                load.more(rng.randrange(40, 120))  # This waits for so many acknowledged changes.
                 disks.power_off(store.servers(), rng)
                 store.start_again()
 

@@ -68,40 +68,53 @@ class WriteCacheTest(FaultTest):
                 self.assertEqual(client.delete(key), 404)
 
     def cut_power(self, kind):
-        cuts = int(os.environ.get("FAULTS_ROUNDS") or means.rounds(REBUILD_EVERY + 1, 60))
+        cuts = int(os.environ.get("FAULTS_ROUNDS") or means.rounds(short=REBUILD_EVERY + 1, full=60))
         means.need_strace()
         rng = random.Random(self.seed)
         disks = disks_for(self, kind, slow=True)
         disks.place("volume1", megabytes=512 + 5 * cuts)  # The janitor has little time between the cuts.
         store = self.new_store(volumes=1, replicas=1, place=disks.place)
-        data, index = disks.disks["volume1"], disks.disks["index"]
+        data = disks.disks["volume1"]
+        index = disks.disks["index"]
         index.flush_ms = 1
-        checked, lossy_cuts, kept = set(), 0, itertools.cycle(KEEP_PERCENT)
+
+        checked = set()
+        lossy_cuts = 0
+        keep_percents = itertools.cycle(KEEP_PERCENT)
         for number in range(1, cuts + 1):
             data.flush_ms = rng.choice((1, 4, 8))
             lost_before = data.lost_blocks() + index.lost_blocks()
             # Many writers share their syncs, so few and many take different paths.
-            with (pauses_after_renames(store.volumes[0]) if number % 2 else contextlib.nullcontext(),
-                  store.workload(self.seed + number, workers=rng.choice((3, 4, 10)), **WORKLOAD) as load):
+            workers = rng.choice((3, 4, 10))
+            # Every second cut meets a volume server that pauses after its renames.
+            pauses = pauses_after_renames(store.volumes[0]) if number % 2 else contextlib.nullcontext()
+            # One cut in eight waits for a flush of the index, and the others for a flush of the volume.
+            flushing_disk = "index" if number % 8 == 2 else "volume1"
+
+            with pauses, store.workload(self.seed + number, workers=workers, **WORKLOAD) as load:
                 self.assertTrue(load.more(rng.randrange(5, 60)), store.history.failures)
                 time.sleep(rng.random() * 0.03)
-                # One cut in eight waits for a flush of the index, and the others for a flush of the volume.
-                disks.cut(store.servers(), "index" if number % 8 == 2 else "volume1", next(kept))
+                disks.cut(store.servers(), during=flushing_disk, keep_percent=next(keep_percents))
             disks.mount_again()
-            lossy_cuts += data.lost_blocks() + index.lost_blocks() > lost_before
+            if data.lost_blocks() + index.lost_blocks() > lost_before:
+                lossy_cuts += 1
+
             self.check_files(store, checked)
             self.restart(store, rebuilds=number % REBUILD_EVERY == 0)
-            self.repeat_deletions(store, store.read_back())  # The next writes would hide a loss.
+            listed = store.read_back()  # This comes now, because the next writes would hide a loss.
+            self.repeat_deletions(store, listed)
+
         self.assertGreater(data.lost_blocks(), 0)  # The first cut keeps nothing.
-        data.flush_ms = index.flush_ms = 0
+        data.flush_ms = 0
+        index.flush_ms = 0
         self.end(store, f"power cuts with a write cache, {kind}", cuts,
                  f"{lossy_cuts} cuts discarded {data.lost_blocks()} blocks of the volume and "
                  f"{index.lost_blocks()} of the index; {cuts // REBUILD_EVERY} rebuilds")
 
-    def test_ext4(self):
+    def test_power_cuts_lose_nothing_on_ext4(self):
         self.cut_power("ext4")
 
-    def test_xfs(self):
+    def test_power_cuts_lose_nothing_on_xfs(self):
         self.cut_power("xfs")
 
 

@@ -2,7 +2,7 @@
 
 A shard is a master, or a group of masters with a leader (`writer`), that has a share of the index. In each
 round, a fourth shard joins three others, and then one of them is removed. Their keys move in batches, while
-clients write, delete, read and list at any master. A blow is one fault. The base class calls aim() to wait
+clients write, delete, read and list at any master. For each fault, the base class calls aim() to wait
 for its moment, and victims() to choose its servers. At the moment TAKEN, the receiver has stored a batch, but
 the sender does not know that yet. The ballast consists of keys that the clients do not write.
 
@@ -25,16 +25,22 @@ from waiting import wait_for
 
 
 class ShardsTest(MovesTest):
-    """While `wants_repeat` is set, each blow is aimed at making a shard send a stored batch again. The
+    """While `wants_repeat` is set, each fault is aimed at making a shard send a stored batch again. The
     clients alone seldom change a key between the two deliveries, which would reveal a second import."""
 
-    wants_repeat = must_repeat = False
+    wants_repeat = False
+    must_repeat = False  # A stored batch has been changed, so the next fault must hit only its sender.
 
     def aim(self, moment, senders, receiver):
-        aimed = super().aim(TAKEN if self.wants_repeat else moment, senders, receiver)
-        if self.wants_repeat and aimed and aimed[0] == TAKEN:
-            self.must_repeat = self.overwrite_in_batch(aimed[1], receiver)
-            self.wants_repeat = not self.must_repeat
+        if not self.wants_repeat:
+            return super().aim(moment, senders, receiver)
+
+        aimed = super().aim(TAKEN, senders, receiver)
+        if aimed:
+            reached, sender = aimed
+            if reached == TAKEN and self.overwrite_in_batch(sender, receiver):
+                self.must_repeat = True
+                self.wants_repeat = False
         return aimed
 
     def overwrite_in_batch(self, sender, receiver):
@@ -43,18 +49,24 @@ class ShardsTest(MovesTest):
         after = [shard.name for shard in self.after]
         keys = [key for key in between(BALLAST, *self.batch)
                 if (owner(key, before), owner(key, after)) == (sender.name, receiver.name)]
-        with contextlib.closing(self.store.new_client("batch%d" % self.blows.total(), 5)) as client:
+
+        client_name = f"batch{self.fault_counts.total()}"
+        with contextlib.closing(self.store.new_client(client_name, timeout=5)) as client:
             client.entry = receiver.writer
             return bool(keys) and client.put(keys[0], 200) in (201, 204)
 
     def victims(self, sender, receiver):
-        must_repeat, self.must_repeat = self.must_repeat, False
-        return [sender] if must_repeat else super().victims(sender, receiver)
+        if self.must_repeat:
+            self.must_repeat = False
+            return [sender]
+        return super().victims(sender, receiver)
 
-    def play(self, fault, rounds, blow, masters=1, disks=None):
+    def play(self, fault, rounds, inject_fault, masters=1, disks=None):
         rounds = int(os.environ.get("FAULTS_ROUNDS") or rounds)
-        self.rng, self.blows = random.Random(self.seed), collections.Counter()
-        store = self.store = Sharded(disks)
+        self.rng = random.Random(self.seed)
+        self.fault_counts = collections.Counter()
+        store = Sharded(disks)
+        self.store = store
         self.addCleanup(store.close, False)
         try:
             store.fill()
@@ -64,28 +76,32 @@ class ShardsTest(MovesTest):
             with store.workload(self.seed) as self.load:
                 self.load.more(len(KEYS))
                 for number in range(rounds):
-                    self.round(number, blow, masters)
+                    self.add_and_remove_a_shard(number, inject_fault, masters)
         except AssertionError:
             print(store.check(), [shard.map() for shard in store.shards], store.logs())
             raise
-        blows = ", ".join("%d %s" % (self.blows[moment], moment) for moment in MOMENTS)
+        fault_counts = ", ".join("%d %s" % (self.fault_counts[moment], moment) for moment in MOMENTS)
         self.end(store, "shards join and leave: " + fault, rounds,
-                 "%s; %d pages of lists" % (blows, self.load.pages))
+                 "%s; %d pages of lists" % (fault_counts, self.load.pages))
 
     def test_kills(self):
         self.wants_repeat = True
-        self.play("kill -9 of masters, volumes, the tool, all", means.rounds(1, 50), self.kill)
+        self.play("kill -9 of masters, volumes, the tool, all",
+                  rounds=means.rounds(short=1, full=50), inject_fault=self.kill)
 
-    def test_groups(self):
+    def test_moves_survive_the_failover_of_a_shard(self):
         means.need_tools("etcd")
-        self.play("writers of groups killed or frozen", means.rounds(1, 10), self.depose, masters=2)
+        self.play("writers of groups killed or frozen",
+                  rounds=means.rounds(short=1, full=10), inject_fault=self.replace_leaders, masters=2)
 
-    def test_syncs(self):
+    def test_moves_survive_failed_syncs(self):
         means.need_strace()
-        self.play("syncs of indexes fail", means.rounds(1, 10), self.fail_syncs)
+        self.play("syncs of indexes fail",
+                  rounds=means.rounds(short=1, full=10), inject_fault=self.fail_syncs)
 
-    def test_power(self):
-        self.play("power loss of indexes", means.rounds(1, 10), self.cut_power,
+    def test_moves_survive_power_losses(self):
+        self.play("power loss of indexes",
+                  rounds=means.rounds(short=1, full=10), inject_fault=self.cut_power,
                   disks=disks_for(self, "xfs"))
 
 

@@ -1,4 +1,8 @@
-"""Three machines of `larder server` in the fault suite: their faults, and the test that starts them."""
+"""Three machines of `larder server` in the fault suite: their faults, and the test that starts them.
+
+Each machine has its own network namespace, and an XFS disk with the directory "a". Its master has port 3000,
+its volume server port 3001, and its etcd port 2998. The status calls the leader "writer".
+"""
 import contextlib
 import json
 import os
@@ -19,6 +23,7 @@ import secure
 from power import disks_for, stands_still
 from waiting import wait_for
 
+ETCD_PORT = 2998
 NOWHERE = "02:00:00:00:00:01"  # No interface has this hardware address.
 
 
@@ -48,7 +53,8 @@ class FaultyMachinesTest(FailoverTest):
         """Creates the store, and gives the clients what they need without reading a machine's disk."""
         first = self.machines[0]
         self.found_store(first)
-        self.account, self.ca = first.account(), shutil.copy(first.settings["tls-ca"], first.root)
+        self.account = first.account()
+        self.ca = shutil.copy(first.settings["tls-ca"], first.root)
         self.enterContext(mock.patch.multiple(secure, ON=True, ADMIN=self.account, CLIENT=self.account))
 
     def start_others(self):
@@ -68,10 +74,11 @@ class FaultyMachinesTest(FailoverTest):
 
     def ask_etcd(self, machine, call, **arguments):
         context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
-        context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+        context.check_hostname = False
+        context.verify_mode = ssl.CERT_NONE
         context.load_cert_chain(machine.home / "security/etcd.pem")
         body = json.dumps(arguments)
-        with Raw(2998, 20, machine.host) as connection:
+        with Raw(ETCD_PORT, 20, machine.host) as connection:
             connection.sock = context.wrap_socket(connection.sock)
             head = f"POST /v3/{call} HTTP/1.1\r\nHost: {machine.host}\r\nContent-Length: {len(body)}\r\n\r\n"
             response = connection.send((head + body).encode()).answer()
@@ -87,20 +94,30 @@ class FaultyMachinesTest(FailoverTest):
             return member and member == found.get("leader")
         machine.until(f"{machine.host} has etcd's leader", leads)
 
-    def choose(self, leading, spared=()):
-        """Returns the machine with the leader, or another one. etcd's leader is then on the former."""
+    def choose_leader(self):
+        """Returns the machine with the leader. It also moves etcd's leader there, so that a fault of this
+        machine hits both."""
         leader = self.machines[0].until("there is a leader", lambda: self.leader(self.machines[0]))
         self.give_etcd_lead(leader)
-        return leader if leading else min(self.others(leader), key=lambda machine: machine in spared)
+        return leader
+
+    def choose_follower(self, spared=()):
+        """Returns a machine with neither leader, and avoids those in `spared` if it can."""
+        followers = self.others(self.choose_leader())
+        preferred = [machine for machine in followers if machine not in spared]
+        return (preferred or followers)[0]
+
+    def choose(self, leading, spared=()):
+        return self.choose_leader() if leading else self.choose_follower(spared)
 
     def each_machine(self):
         """Yields the machine with both leaders, one with neither, and the third, with whether it leads."""
-        first = self.choose(True)
+        first = self.choose_leader()
         yield first, True
-        second = self.choose(False, [first])
+        second = self.choose_follower(spared=[first])
         yield second, False
         third = next(machine for machine in self.machines if machine not in (first, second))
-        yield third, self.choose(True) is third
+        yield third, self.choose_leader() is third
 
     # --- Faults ---
 
@@ -159,26 +176,40 @@ class FaultyMachinesTest(FailoverTest):
         self.reconnect(machine)
         machine.start("a")
 
-    def await_takeover(self, victim):
+    def await_failover(self, victim):
         """Waits until the survivors have a leader, and know that the victim's volume is down."""
         def has_noticed(machine):
-            leader = self.leader(machine)
-            return leader not in (None, victim) and any(
-                volume["state"] == "down" and victim.host in volume["address"]
-                for volume in volumes_of(machine))
+            has_other_leader = self.leader(machine) not in (None, victim)
+            return has_other_leader and is_volume_down(victim, witness=machine)
+
         for machine in self.others(victim):
             machine.until(f"{machine.host} does without {victim.host}", lambda m=machine: has_noticed(m))
 
     def await_recovery(self):
+        """Waits until the three masters form a cluster, and each of them sees three volumes that are up."""
+        def sees_all_volumes(machine):
+            states = [volume["state"] for volume in volumes_of(machine)]
+            return states == ["up", "up", "up"]
+
         self.await_cluster(*self.machines)
         for machine in self.machines:
-            machine.until(f"{machine.host} sees all volumes", lambda m=machine: [
-                volume["state"] for volume in volumes_of(m)] == ["up"] * 3)
+            machine.until(f"{machine.host} sees all volumes", lambda m=machine: sees_all_volumes(m))
 
 
 def volumes_of(machine):
     response = machine.request("GET", "/admin/volumes")
     return json.loads(response.body)["volumes"] if response.status == 200 else []
+
+
+def is_volume_down(machine, witness):
+    """Returns whether the witness reports the machine's volume as down."""
+    return any(volume["state"] == "down" and machine.host in volume["address"]
+               for volume in volumes_of(witness))
+
+
+def describe_fault(fault, victim, leading):
+    role = "leader" if leading else "follower"
+    return f"{victim.host}, {role}, {fault}"
 
 
 def master_of(machine):

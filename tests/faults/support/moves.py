@@ -12,9 +12,12 @@ from shards import owner
 from store import FaultTest
 from waiting import wait_for
 
-BLOWS = 4  # The number of faults during each move, unless the move ends first.
-MOMENTS = SENT, TAKEN, ENDING, ELSE = ("with a batch sent", "with a batch stored but not acknowledged",
-                                       "as a move ends", "at other moments")
+FAULTS_PER_MOVE = 4  # The number of faults during each move, unless the move ends first.
+SENT = "with a batch sent"
+TAKEN = "with a batch stored but not acknowledged"
+ENDING = "as a move ends"
+ANY_TIME = "at other moments"
+MOMENTS = SENT, TAKEN, ENDING, ANY_TIME
 
 
 def listens(server):
@@ -26,7 +29,9 @@ class Removal:
     """Runs `larder remove-shard` repeatedly until it succeeds."""
 
     def __init__(self, store, rng, leaver):
-        self.store, self.rng, self.leaver = store, rng, leaver
+        self.store = store
+        self.rng = rng
+        self.leaver = leaver
         self.process = None
 
     def is_done(self):
@@ -45,7 +50,8 @@ class Removal:
 
 
 class MovesTest(FaultTest):
-    """A subclass sets `store`, `load`, `rng` and the counter `blows`, and then calls round()."""
+    """A subclass sets `store`, `load`, `rng` and the counter `fault_counts`, and then calls
+    add_and_remove_a_shard()."""
 
     # --- Faults. Each gets the servers that it hits. ---
 
@@ -69,7 +75,7 @@ class MovesTest(FaultTest):
                                                    "error=EIO:when=%d" % self.rng.randint(1, 6)))
             time.sleep(0.5)
 
-    def depose(self, victims):
+    def replace_leaders(self, victims):
         """Kills or freezes the leaders among the victims, and waits until each has been replaced."""
         writers = {s.writer: s for s in self.store.shards if len(s.masters) > 1 and s.writer in victims}
         frozen = [writer for writer in writers if self.rng.random() < 0.5]
@@ -92,13 +98,13 @@ class MovesTest(FaultTest):
 
     # --- The moments for faults ---
 
-    def goes_on(self):
+    def is_moving(self):
         """Returns whether the move is still in progress."""
         if self.store.rests(self.after):
             return False
         if self.removal and self.removal.is_done():
-            self.assertTrue(wait_for("all shards answer", lambda: all(s.map() for s in self.after))
-                            and self.store.rests(self.after), "remove-shard has ended too early")
+            wait_for("all shards respond", lambda: all(shard.map() for shard in self.after))
+            self.assertTrue(self.store.rests(self.after), "remove-shard has ended too early")
         return True
 
     def hold_batch(self, senders, receiver):
@@ -118,15 +124,15 @@ class MovesTest(FaultTest):
     def aim(self, moment, senders, receiver):
         """Waits for a moment. Returns the moment that was reached and the sender, or None after the move."""
         if moment == ENDING:
-            wait_for("all keys are sent", lambda: all(s.has_given() for s in senders) or not self.goes_on())
+            wait_for("all keys are sent", lambda: all(s.has_given() for s in senders) or not self.is_moving())
             time.sleep(self.rng.random() * 0.08)
             return ENDING, self.rng.choice(senders)
-        if moment == ELSE:
+        if moment == ANY_TIME:
             time.sleep(self.rng.random() ** 2 * 0.6)
-            return ELSE, self.rng.choice(senders)
+            return ANY_TIME, self.rng.choice(senders)
 
         held = wait_for("keys move",
-                        lambda: self.hold_batch(senders, receiver) or not self.goes_on(), every=0.003)
+                        lambda: self.hold_batch(senders, receiver) or not self.is_moving(), every=0.003)
         if held is True:
             return None
         sender, begin, end = held
@@ -150,41 +156,51 @@ class MovesTest(FaultTest):
                   self.rng.sample(servers, 1), self.rng.sample(servers, 3), servers)
         return self.rng.choices(groups, weights=(4, 3, 1, 1, 1, 1))[0]
 
-    def move(self, senders, receivers, after, blow):
-        store, names = self.store, [shard.name for shard in self.store.shards]
+    def move(self, senders, receivers, after, inject_fault):
+        store = self.store
+        names = [shard.name for shard in self.store.shards]
         changing, = senders if self.removal else receivers
-        self.after, self.moving = after, [key for key in store.keys if owner(key, names) == changing.name]
-        moments = self.rng.choices((SENT, TAKEN, ELSE), (1, 2, 1), k=BLOWS - 1)
-        for wanted in moments + [self.rng.choice((ENDING, ELSE))]:
+        self.after = after
+        self.moving = [key for key in store.keys if owner(key, names) == changing.name]
+        moments = self.rng.choices((SENT, TAKEN, ANY_TIME), (1, 2, 1), k=FAULTS_PER_MOVE - 1)
+        for wanted in moments + [self.rng.choice((ENDING, ANY_TIME))]:
             receiver = self.rng.choice(receivers)
-            aimed = self.goes_on() and self.aim(wanted, senders, receiver)
+            aimed = self.is_moving() and self.aim(wanted, senders, receiver)
             if not aimed:
                 break
             moment, sender = aimed
             victims = self.victims(sender.writer, receiver.writer)
-            self.blows[moment if {sender.writer, receiver.writer} & set(victims) else ELSE] += 1
+            hits_the_batch = sender.writer in victims or receiver.writer in victims
+            self.fault_counts[moment if hits_the_batch else ANY_TIME] += 1
             if self.removal and self.rng.random() < 0.3:
                 self.removal.kill()
-            blow(victims)
+            inject_fault(victims)
             self.thaw()
             time.sleep(self.rng.random() * 0.3)
             store.start_again()
-        wait_for("the move ends", lambda: not self.goes_on(), every=0.05)
+        wait_for("the move ends", lambda: not self.is_moving(), every=0.05)
         for master in store.masters:
             master.wait_ready()
 
-    def round(self, number, blow, masters):
-        store, rng, self.removal = self.store, self.rng, None
+    def add_and_remove_a_shard(self, number, inject_fault, masters):
+        store = self.store
+        rng = self.rng
+        self.removal = None
         before = store.shards
         joiner = store.new_shard(rng.choice(store.masters), masters)
-        self.move(before, [joiner], store.shards, blow)
+        self.move(before, [joiner], store.shards, inject_fault)
         # The first round removes the new shard if it is a cluster, and otherwise the first shard, so that a
         # short run covers these cases too.
-        leaver = rng.choice(store.shards) if number else joiner if masters > 1 else before[0]
+        if number > 0:
+            leaver = rng.choice(store.shards)
+        elif masters > 1:
+            leaver = joiner
+        else:
+            leaver = before[0]
         others = [shard for shard in store.shards if shard is not leaver]
         self.removal = Removal(store, rng, leaver)
         self.addCleanup(self.removal.kill)
-        self.move([leaver], others, others, blow)
+        self.move([leaver], others, others, inject_fault)
         wait_for("remove-shard ends well", self.removal.is_done)
         self.assertEqual(store.retire(leaver), [])
         self.assertTrue(self.load.more(20), store.history.failures[:5])

@@ -12,12 +12,13 @@ from harness import fetch
 from timing import speed_limit
 
 import secure
-from command_runner import ANY
+from command_runner import ANY, run_command
 from faulty_machines import FaultyMachinesTest
 from inject import Injection
-from means import run
 
-PROMISE = "the store stays available if any one machine fails"
+MIB = 1 << 20
+WRITES_IN_A_ROW = 6
+SURVIVES_ANY_MACHINE = "the store stays available if any one machine fails"
 # What `larder status` says about the victim of each fault.
 CAUSES = {"disk_hangs": "its index disk hangs",
           "disk_full": "its index disk is full",
@@ -29,7 +30,7 @@ CAUSES = {"disk_hangs": "its index disk hangs",
           "without_descriptors": "it cannot write to its index disk (Too many open files)"}
 
 
-def timed_out_or_status(machine, method, key, body=None, timeout=15):
+def status_or_none(machine, method, key, body=None, timeout=15):
     """Returns the status of a request, or None. It does not use the machine's disk, which may hang."""
     try:
         return fetch(method, machine.url + key, body, secure.headers(key), timeout=timeout).status
@@ -49,8 +50,8 @@ class SickMachinesTest(FaultyMachinesTest):
 
     @contextlib.contextmanager
     def disk_hangs(self, machine):
-        thaw = means.undo_later(run, "fsfreeze", "--unfreeze", machine.disk.path)
-        run("fsfreeze", "--freeze", machine.disk.path)
+        thaw = means.undo_later(run_command, "fsfreeze", "--unfreeze", machine.disk.path)
+        run_command("fsfreeze", "--freeze", machine.disk.path)
         try:
             yield
         finally:
@@ -59,8 +60,10 @@ class SickMachinesTest(FaultyMachinesTest):
     @contextlib.contextmanager
     def disk_full(self, machine):
         """Another program leaves 12 MiB, which is less than the index's reserve."""
-        info, filler = os.statvfs(machine.disk.path), machine.disk.path + "/filler"
-        run("fallocate", "--length", str(info.f_bavail * info.f_frsize - (12 << 20)), filler)
+        disk = os.statvfs(machine.disk.path)
+        free = disk.f_bavail * disk.f_frsize
+        filler = machine.disk.path + "/filler"
+        run_command("fallocate", "--length", free - 12 * MIB, filler)
         try:
             yield
         finally:
@@ -69,14 +72,14 @@ class SickMachinesTest(FaultyMachinesTest):
     @contextlib.contextmanager
     def disk_slow(self, machine, seconds=0.7):
         with contextlib.ExitStack() as stack:
-            for name in ("master", "etcd", "a"):
+            for name in ("master", "etcd", "a"):  # The volume server is named after its directory.
                 process = types.SimpleNamespace(pid=machine.parts()[name], poll=lambda: None)
                 stack.enter_context(Injection(process, "fsync,fdatasync,syncfs",
                                               f"delay_enter={int(seconds * 1e6)}"))
             yield
 
     def disk_very_slow(self, machine):
-        return self.disk_slow(machine, 3)
+        return self.disk_slow(machine, seconds=3)
 
     def without_descriptors(self, machine):
         return without_descriptors(machine)
@@ -85,12 +88,13 @@ class SickMachinesTest(FaultyMachinesTest):
 
     @contextlib.contextmanager
     def dropping(self, machine, hook, packets):
-        run(*machine.prefix, "nft", "-f", "-", data="table inet sick { chain rules { type filter hook "
-            f"{hook} priority 0; {packets} drop; }}; }}\n")
+        """The machine's firewall drops the packets that match an expression of nftables."""
+        chain = f"chain rules {{ type filter hook {hook} priority 0; {packets} drop; }}"
+        run_command(*machine.prefix, "nft", "-f", "-", data=f"table inet sick {{ {chain}; }}\n")
         try:
             yield
         finally:
-            run(*machine.prefix, "nft", "delete table inet sick")
+            run_command(*machine.prefix, "nft", "delete table inet sick")
 
     def firewalled(self, machine):
         return self.dropping(machine, "input", "iifname eth0 tcp dport 3000")
@@ -108,15 +112,15 @@ class SickMachinesTest(FaultyMachinesTest):
 
     # --- What the others do ---
 
-    def says(self, machine, *phrases):
+    def await_status_with(self, machine, *phrases):
         return await_status(lambda: machine.run_larder("status", exit_status=ANY).output, *phrases)
 
     def is_ready(self, machine):
-        return timed_out_or_status(machine, "GET", "/admin/ready") == 200
+        return status_or_none(machine, "GET", "/admin/ready") == 200
 
     def accepts_write(self, machine):
         key = f"/sick/{os.urandom(8).hex()}"
-        return timed_out_or_status(machine, "PUT", key, b"value") == 201
+        return status_or_none(machine, "PUT", key, b"value") == 201
 
     def await_writes(self, machines):
         """Sends writes to the machines in turn, without waiting for earlier ones, until six in a row have
@@ -124,28 +128,43 @@ class SickMachinesTest(FaultyMachinesTest):
         pool = self.enterContext(ThreadPoolExecutor(64))
         attempts = []
 
-        def attempt(machine):
-            return self.accepts_write(machine) and time.monotonic()
+        def time_of_success(machine):
+            return time.monotonic() if self.accepts_write(machine) else None
 
-        def has_resumed():
-            attempts.append(pool.submit(attempt, machines[len(attempts) % len(machines)]))
+        def time_of_resumption():
+            machine = machines[len(attempts) % len(machines)]
+            attempts.append(pool.submit(time_of_success, machine))
             time.sleep(0.4)
-            ends = [each.done() and each.result() for each in attempts]
-            return next((min(ends[i:i + 6]) for i in range(len(ends) - 5) if all(ends[i:i + 6])), None)
-        return machines[0].until("writes succeed again", has_resumed)
 
-    def await_isolation(self, victim, fault):
+            successes = []
+            for attempt in attempts:
+                if attempt.done() and attempt.result():
+                    successes.append(attempt.result())
+                else:
+                    successes = []
+                if len(successes) == WRITES_IN_A_ROW:
+                    return min(successes)
+            return None
+        return machines[0].until("writes succeed again", time_of_resumption)
+
+    def await_others_work_without(self, victim, fault):
         """Waits until the other two machines work without the victim, and name it and its trouble."""
-        began, what = time.monotonic(), f"{fault} on {victim.host}: seconds until "
-        resumed = self.await_writes(self.others(victim))
+        began = time.monotonic()
+        others = self.others(victim)
+        what = f"{fault} on {victim.host}: seconds until "
+
+        resumed = self.await_writes(others)
         speed_limit(what + "the others accept writes", resumed - began, 20)
-        for machine in self.others(victim):
-            text = self.says(machine, f"the master on {victim.host}:3000 is sick: {CAUSES[fault]}")
-            self.assertNotIn(PROMISE, text)
+
+        diagnosis = f"the master on {victim.host}:3000 is sick: {CAUSES[fault]}"
+        for machine in others:
+            text = self.await_status_with(machine, diagnosis)
+            self.assertNotIn(SURVIVES_ANY_MACHINE, text)
         speed_limit(what + "the status names it", time.monotonic() - began, 30)
-        for machine in self.others(victim):
-            machine.until(f"{machine.host} is ready under another leader", lambda m=machine:
-                          self.leader(m) not in (None, victim) and self.is_ready(m))
+
+        for machine in others:
+            machine.until(f"{machine.host} is ready under another leader",
+                          lambda m=machine: self.leader(m) not in (None, victim) and self.is_ready(m))
 
     def start_all(self):
         self.start_first()
@@ -155,4 +174,4 @@ class SickMachinesTest(FaultyMachinesTest):
     def await_health(self):
         self.await_recovery()
         for machine in self.machines:
-            self.says(machine, PROMISE)
+            self.await_status_with(machine, SURVIVES_ANY_MACHINE)

@@ -54,12 +54,15 @@ class VersionWorker(Worker):
         super().__init__(load, number)
         self.store = load.store
         self.mine = [v for v in self.store.ledger if v.id and not v.deleted][number::load.size]
-        self.uploading = self.was_answered = False
+        self.uploading = False
+        self.was_answered = False
 
     def step(self):
-        actions = (self.put, self.add_marker, self.change, self.delete, self.race, self.read,
-                   self.switch_versioning, self.change_null, self.read_null)
-        action = self.random.choices(actions, self.load.mix)[0] if self.mine else self.put
+        action = self.put
+        if self.mine:
+            [name] = self.random.choices(list(self.load.mix), weights=list(self.load.mix.values()))
+            action = getattr(self, name)
+
         self.uploading = False
         outcome = action()
         self.history.count(outcome == DONE and action not in (self.read, self.read_null))
@@ -129,7 +132,8 @@ class VersionWorker(Worker):
             null.writes.append(Request(version.value, version.start, version.end, tag))
         if not null or version.id != "null":
             self.store.ledger.append(version)
-            self.mine += [version] if version.id else []
+            if version.id:
+                self.mine.append(version)
         return outcome
 
     def retention(self):
@@ -137,27 +141,34 @@ class VersionWorker(Worker):
         return mode and (mode, self.random.randrange(2100, 2104))
 
     def put(self, key=None):
-        rng, key = self.random, key or self.load.key(self.random)
+        rng = self.random
+        key = key or self.load.key(self.random)
         self.client.writes += 1
         self.uploading = True
-        value, expires = "%s.%d" % (self.client.name, self.client.writes), key.startswith(EXPIRING)
+        value = "%s.%d" % (self.client.name, self.client.writes)
+        expires = key.startswith(EXPIRING)
         body = make_value(key, value, rng.choices((200, 5000, 1200000), (50, 20, 1))[0])
         if rng.random() < 0.3:
             return self.create(Version(key, value, expires=expires), *self.native("PUT", key, body))
-        hold, retention, fields = False, None, {"x-amz-tagging": "t=first"}
+
+        hold = False
+        retention = None
+        fields = {"x-amz-tagging": "t=first"}
         if key not in NULL_KEYS:
-            hold, retention = rng.random() < 0.2, self.retention()
+            hold = rng.random() < 0.2
+            retention = self.retention()
             fields[HOLD] = "ON" if hold else "OFF"
         if retention:
             fields.update({MODE: retention[0], UNTIL: DATE % retention[1]})
-        version = Version(key, value, "first", hold, retention, expires)
+        version = Version(key, value, tag="first", hold=hold, retention=retention, expires=expires)
         if rng.random() < 0.25:
             return self.put_in_parts(version, fields)
         return self.create(version, *self.s3("PUT", key, body, fields))
 
     def put_in_parts(self, version, fields):
         """An upload that is interrupted stays open, and must not become a version."""
-        key, parts = version.key, ""
+        key = version.key
+        parts = ""
         body = make_value(key, version.value, self.random.choices((5000, PART_SIZE + 200), (15, 1))[0])
         outcome, answer = self.s3("POST", key, None, fields, uploads="")
         upload = text(answer, "UploadId") if outcome == DONE else None
@@ -194,19 +205,23 @@ class VersionWorker(Worker):
 
     def change_null(self):
         """Deletes a null version by its ID, or changes its tag."""
-        null, start = self.store.nulls[self.random.choice(NULL_KEYS)], time.monotonic()
+        null = self.store.nulls[self.random.choice(NULL_KEYS)]
+        start = time.monotonic()
         if self.random.random() < 0.4:
-            requests, value = null.writes, ABSENT
+            requests = null.writes
+            value = ABSENT
             outcome, _ = self.s3("DELETE", null.key, versionId="null")
         else:
-            requests, value = null.taggings, str(self.random.randrange(1000000))
+            requests = null.taggings
+            value = str(self.random.randrange(1000000))
             outcome, _ = self.s3("PUT", null.key, (TAGGING % value).encode(), tagging="", versionId="null")
         if outcome in (DONE, UNKNOWN):
             requests.append(Request(value, start, time.monotonic() if outcome == DONE else math.inf))
         return outcome
 
     def read_null(self):
-        null, start = self.store.nulls[self.random.choice(NULL_KEYS)], time.monotonic()
+        null = self.store.nulls[self.random.choice(NULL_KEYS)]
+        start = time.monotonic()
         outcome, answer = self.s3("GET", null.key, versionId="null")
         if outcome == DONE:
             null.reads.append(Request(judge(null.key, answer.body)[1], start, time.monotonic()))
@@ -226,7 +241,9 @@ class VersionWorker(Worker):
 
     def change(self):
         """Often sends the acknowledged value again after a failure, which seems to change nothing."""
-        version, name, bypass = self.pick(), self.random.choice(("tag", "hold", "retention")), False
+        version = self.pick()
+        name = self.random.choice(("tag", "hold", "retention"))
+        bypass = False
         failures = [(v, n) for v in self.mine for n in ("tag", "hold") if v.failed[n]]
         repeats = failures and self.random.random() < 0.7
         if repeats:
@@ -236,14 +253,15 @@ class VersionWorker(Worker):
         if version.key in NULL_KEYS:
             name = "tag"
         if name == "hold":
-            value = version.acknowledged["hold"] == bool(repeats)
+            value = version.acknowledged["hold"] if repeats else not version.acknowledged["hold"]
             outcome = self.set_hold(version, value)
         elif name == "tag":
             value = (repeats and version.acknowledged["tag"]) or str(self.random.randrange(1000000))
             document = TAGGING % value
             outcome, _ = self.s3("PUT", version.key, document.encode(), tagging="", versionId=version.id)
         else:
-            value, bypass = self.retention(), self.random.random() < 0.5
+            value = self.retention()
+            bypass = self.random.random() < 0.5
             document = "<Retention>%s</Retention>" % (
                 "<Mode>%s</Mode><RetainUntilDate>%s</RetainUntilDate>" % (value[0], DATE % value[1])
                 if value else "")
@@ -286,7 +304,8 @@ class VersionWorker(Worker):
         if version.value is None or version.key in NULL_KEYS:
             return self.put()
         with concurrent.futures.ThreadPoolExecutor(2) as pool:
-            hold, delete = pool.submit(self.set_hold, version, True), pool.submit(self.delete_object, version)
+            hold = pool.submit(self.set_hold, version, hold=True)
+            delete = pool.submit(self.delete_object, version)
         if hold.result() == MISSING:
             version.delete_ended("racing delete", delete.result())
             version.may_be_gone |= version.deleted
@@ -313,7 +332,9 @@ class VersionWorker(Worker):
 class VersionWorkload(Workload):
     worker = VersionWorker
     size = 5
-    mix = (34, 9, 22, 22, 5, 5, 2, 6, 8)  # the weights of the actions in step()
+    # Each step calls one of these methods of VersionWorker, and the numbers are their weights.
+    mix = {"put": 34, "add_marker": 9, "change": 22, "delete": 22, "race": 5, "read": 5,
+           "switch_versioning": 2, "change_null": 6, "read_null": 8}
     hot = ()  # These keys get two fifths of the new versions.
 
     def __init__(self, store, seed):

@@ -6,17 +6,24 @@ import random
 import means  # The import makes the harness available, so it comes first.
 from harness import SLOW, fetch
 
-PAUSE = means.rounds(0.5, 0.05)  # The seconds between a client's steps.
+PAUSE = means.rounds(short=0.5, full=0.05)  # The seconds between a client's steps.
 
 
 class Client:
-    """Writes each key once, so a lost object stays lost. A key whose PUT or DELETE failed is not judged."""
+    """Writes each key once, so a lost object stays lost. A key whose PUT or DELETE failed is not judged.
+
+    The test provides `seed`, the machines `in_service`, their S3 `endpoints`, and the `headers` that
+    authenticate a native request."""
 
     def __init__(self, test, number):
-        self.test, self.rng = test, random.Random(test.seed + number)
+        self.test = test
+        self.rng = random.Random(test.seed + number)
         self.names = (f"/load/{number}-{count}" for count in itertools.count())
-        self.expected, self.complaints = {}, []
-        self.operations = self.acknowledged = self.large = 0
+        self.expected = {}  # This maps each key to its content, or to None if it was deleted.
+        self.complaints = []
+        self.operations = 0
+        self.acknowledged = 0
+        self.large = 0  # This counts the successes of put_large().
 
     def ask(self, method, key, body=None):
         self.operations += 1
@@ -28,24 +35,29 @@ class Client:
         return response.status, response.body
 
     def put(self, size=None):
-        key, body = next(self.names), self.rng.randbytes(size or self.rng.choice((10, 5000, 70000)))
-        if self.ask("PUT", key, body)[0] == 201:
+        key = next(self.names)
+        body = self.rng.randbytes(size or self.rng.choice((10, 5000, 70000)))
+        status, _ = self.ask("PUT", key, body)
+        if status == 201:
             self.expected[key] = body
             self.acknowledged += 1
 
     def put_large(self, size=256 * 1024):
         """A follower sends an S3 upload of this size straight to the volume servers."""
-        key, body = next(self.names), self.rng.randbytes(size)
+        key = next(self.names)
+        body = self.rng.randbytes(size)
         self.operations += 1
         with contextlib.suppress(OSError):
-            if self.test.endpoints[self.rng.choice(self.test.in_service)].put(key, body).status == 200:
+            s3 = self.test.endpoints[self.rng.choice(self.test.in_service)]
+            if s3.put(key, body).status == 200:
                 self.expected[key] = body
                 self.acknowledged += 1
                 self.large += 1
 
     def delete(self, key):
         del self.expected[key]
-        if self.ask("DELETE", key)[0] == 204:
+        status, _ = self.ask("DELETE", key)
+        if status == 204:
             self.expected[key] = None
             self.acknowledged += 1
 

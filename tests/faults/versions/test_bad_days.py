@@ -23,7 +23,7 @@ from waiting import wait_for
 
 
 class BadDaysTest(VersionedTest):
-    def test_clock_jumps(self):
+    def test_locks_hold_while_the_clock_jumps(self):
         """The workload's locks end in about 75 years."""
         if secure.ON:
             means.skip("certificates and signatures are refused under these clocks")
@@ -59,39 +59,39 @@ class BadDaysTest(VersionedTest):
             self.work(load)
         self.end(store, "the clock jumps ahead and back", rounds)
 
-    def test_failed_writes(self):
+    def test_a_rebuild_copes_with_writes_that_reached_only_one_volume(self):
         """Writes reach one volume and fail. That volume returns only for the rebuild."""
         store = VersionedStore()
         rounds = self.begin(store, short=1, full=10)
         for number in range(rounds):
-            witness, *others = self.rng.sample(store.volumes, 3)
+            lone_volume, *others = self.rng.sample(store.volumes, 3)
             with store.workload(self.seed + number) as load:
-                self.work(load, 100)
+                self.work(load, most=100)
 
                 # Two volumes are paused, so that a write can reach only the third.
-                before = set(store.files(witness))
+                before = set(store.files(lone_volume))
                 for volume in others:
                     volume.pause()
                 try:  # The limit is short, because such a write may never come.
                     wait_for("a write has reached only one volume",
-                             lambda before=before, witness=witness: set(store.files(witness)) - before,
+                             lambda before=before, volume=lone_volume: set(store.files(volume)) - before,
                              within=0.2)
                 except AssertionError:
                     pass  # Every client is waiting for a paused volume.
 
                 # The work continues without that volume.
-                for volume in witness, *others:
+                for volume in lone_volume, *others:
                     volume.kill()
                 for volume in others:
                     volume.start()
-                self.work(load, 150)
+                self.work(load, most=150)
 
             store.master.kill()
-            witness.start()
+            lone_volume.start()
             store.replace_index()
         self.end(store, "writes fail after reaching one volume", rounds)
 
-    def test_lost_responses(self):
+    def test_a_lost_response_adds_no_second_delete_marker(self):
         """`larder rm` loses its response after the key has been stored again. If it sent the request a
         second time, it would add a second delete marker."""
         if secure.ON:
@@ -100,9 +100,10 @@ class BadDaysTest(VersionedTest):
         rounds = self.begin(store, short=10, full=50)
         relay = self.enterContext(LossyRelay(store.port))
         load = store.workload(self.seed)
-        client, key = VersionWorker(load, load.size), BUCKET + "/k00"
+        client = VersionWorker(load, number=load.size)  # This is one more client beside the workload's.
+        key = BUCKET + "/k00"
         load.hot = [key]
-        load.mix = (40, 25, 0, 0, 0, 10, 0, 0, 0)  # The clients only store, add delete markers, and read.
+        load.mix = {"put": 40, "add_marker": 25, "read": 10}
         stored = []
 
         def store_key():
@@ -111,14 +112,16 @@ class BadDaysTest(VersionedTest):
 
         with load:
             for number in range(1, rounds + 1):
-                self.work(load, 15)
+                self.work(load, most=15)
                 store_key()
                 relay.lose_response(f"DELETE {key} ", meanwhile=store_key)
-                client.create(Version(key, None), *client.cli("rm", key, url=relay.address))
+                delete_marker = Version(key, value=None)
+                outcome, response = client.cli("rm", key, url=relay.address)
+                client.create(delete_marker, outcome, response)
                 wait_for("the relay has stored the key", lambda number=number: len(stored) == 2 * number)
         self.end(store, "responses to deletes are lost", rounds)
 
-    def test_lost_attributes(self):
+    def test_a_rebuild_copes_with_a_disk_without_attributes(self):
         store = VersionedStore()
         rounds = self.begin(store, short=1, full=1)
         volume = self.rng.choice(store.volumes)
@@ -134,29 +137,29 @@ class BadDaysTest(VersionedTest):
         # The rounds have no fault. The attributes are lost in the final check, together with the index.
         self.play("a disk loses its extended attributes", rounds, lambda: None)
 
-    def test_full_store(self):
+    def test_versions_and_locks_can_be_changed_in_a_full_store(self):
         """The index shares a disk with the only volume, and both have only their reserve left."""
         disks = disks_for(self, "xfs")
         folder = disks.place("shared")
         os.makedirs(folder)
         store = VersionedStore(volumes=1, replicas=1, place=lambda name: os.path.join(folder, name))
         rounds = self.begin(store, short=1, full=10)
-        ballast = os.path.join(folder, "ballast")
+        filler = os.path.join(folder, "filler")
 
         def fill():
             """The clients' deletes free some space again and again."""
             disk = os.statvfs(folder)
-            with open(ballast, "ab") as file:
+            with open(filler, "ab") as file:
                 excess = disk.f_bavail * disk.f_frsize - (15 << 20)
                 os.posix_fallocate(file.fileno(), file.tell(), max(1, excess))
             return any(part["state"] == "full" for part in store.states()[0]["subvolumes"].values())
 
         with store.workload(self.seed) as load:
             for _ in range(rounds):
-                self.work(load, 150)
+                self.work(load, most=150)
                 wait_for("the store is full", fill, every=0.1)
                 self.work(load)
-                os.remove(ballast)
+                os.remove(filler)
                 store.wait_master_ready()
             self.work(load)
         self.end(store, "the store is full", rounds)
