@@ -13,6 +13,8 @@ from waiting import wait_for
 
 
 class FstabTest(NetworkTest):
+    """`store` is a machine without a store yet, and `disk` is its empty mount point "my disk"."""
+
     def setUp(self):
         super().setUp()
         self.store = self.host()
@@ -22,6 +24,7 @@ class FstabTest(NetworkTest):
         self.inside(self.store, "mount", "-t", "tmpfs", "none", "/etc")
 
     def list_in_fstab(self, point, options="nofail"):
+        """Replaces the machine's fstab with one that lists this mount point after some unrelated lines."""
         escaped = str(point).replace(" ", r"\040")
         self.store.seen("/etc/fstab").write_text(
             f"# comment\nUUID=1 / ext4 defaults 0 1\nUUID=2 none swap sw\nUUID=3 {escaped} ext4 {options}\n")
@@ -30,48 +33,64 @@ class FstabTest(NetworkTest):
         self.assert_refused(self.store, [*args, "--setup-only"],
                             f"{self.disk} is in /etc/fstab, but is not mounted")
 
-    def test_a_new_directory(self):
-        store = self.store
-        (store / "link").symlink_to("my disk")
+    def test_no_spelling_of_an_unmounted_mount_point_is_accepted(self):
+        (self.store / "link").symlink_to("my disk")
+        spellings = {"plain": self.disk, "trailing slash": f"{self.disk}/", "link": self.store / "link"}
 
-        # No spelling of the mount point or of the directory is accepted while nothing is mounted.
-        for point in self.disk, f"{self.disk}/", store / "link":
-            self.list_in_fstab(point)
-            self.assert_refused_as_unmounted("my disk/larder")
+        for name, point in spellings.items():
+            with self.subTest(name):
+                self.list_in_fstab(point)
+                self.assert_refused_as_unmounted("my disk/larder")
+
+    def test_no_spelling_of_a_directory_on_an_unmounted_disk_is_accepted(self):
+        (self.store / "link").symlink_to("my disk")
+        self.list_in_fstab(self.store / "link")
+
         self.assert_refused_as_unmounted("my disk")
         self.assert_refused_as_unmounted("link/a/b")
 
-        # A directory whose name only begins like the mount point is accepted. Its store cannot grow onto the
-        # unmounted disk, and still starts after that refusal.
-        store.run("my disk 2", "--setup-only")
-        self.assert_refused_as_unmounted("my disk 2", "my disk/larder")
-        store.run("my disk 2", "--setup-only")
-
-        # Binding the mount point onto itself does not count as mounting the disk.
-        self.inside(store, "mount", "--bind", self.disk, self.disk)  # systemd does this for ReadWritePaths=.
-        self.assert_refused_as_unmounted("my disk/larder")
-        self.inside(store, "mount", "-t", "tmpfs", "none", self.disk)
-        self.assertNotIn("fstab", store.run("my disk/larder", "--setup-only"))
-
-    def test_other_kinds_of_mounts(self):
-        store = self.store
+    def test_a_store_beside_the_mount_point_starts_but_cannot_grow_onto_it(self):
         self.list_in_fstab(self.disk)
-        # A file system that is mounted further down is accepted.
-        (self.disk / "inner").mkdir()
-        self.inside(store, "mount", "-t", "tmpfs", "none", self.disk / "inner")
-        store.run("my disk/inner/larder", "--setup-only")
 
-        # A bind mount counts if fstab asks for one.
-        (store / "source").mkdir()
-        self.list_in_fstab(self.disk, "bind")
+        # This directory's name only begins like the mount point's.
+        self.store.run("my disk 2", "--setup-only")
+        self.assert_refused_as_unmounted("my disk 2", "my disk/larder")
+
+        # The store still starts after that refusal.
+        self.store.run("my disk 2", "--setup-only")
+
+    def test_binding_the_mount_point_onto_itself_does_not_count_as_mounting(self):
+        self.list_in_fstab(self.disk)
+
+        # systemd does this for ReadWritePaths=.
+        self.inside(self.store, "mount", "--bind", self.disk, self.disk)
         self.assert_refused_as_unmounted("my disk/larder")
-        self.inside(store, "mount", "--bind", store / "source", self.disk)
-        store.run("my disk/larder", "--setup-only")
 
-    def test_a_known_disk_is_mounted_late(self):
+        # A real file system on top of that does count.
+        self.inside(self.store, "mount", "-t", "tmpfs", "none", self.disk)
+        output = self.store.run("my disk/larder", "--setup-only")
+        self.assertNotIn("fstab", output)
+
+    def test_a_file_system_below_the_unmounted_mount_point_is_accepted(self):
+        self.list_in_fstab(self.disk)
+        (self.disk / "inner").mkdir()
+        self.inside(self.store, "mount", "-t", "tmpfs", "none", self.disk / "inner")
+
+        self.store.run("my disk/inner/larder", "--setup-only", status=0)
+
+    def test_a_bind_mount_counts_if_fstab_asks_for_one(self):
+        (self.store / "source").mkdir()
+        self.list_in_fstab(self.disk, options="bind")
+        self.assert_refused_as_unmounted("my disk/larder")
+
+        self.inside(self.store, "mount", "--bind", self.store / "source", self.disk)
+
+        self.store.run("my disk/larder", "--setup-only", status=0)
+
+    def test_a_known_disk_is_used_when_it_is_mounted_after_the_start(self):
         store = self.store
         (store / "device").mkdir()
-        self.list_in_fstab(self.disk, "bind")
+        self.list_in_fstab(self.disk, options="bind")
         self.inside(store, "mount", "--bind", store / "device", self.disk)
         args = ["a", "my disk/larder", "--listen", "0.0.0.0"]
         store.start(*args)
@@ -80,11 +99,12 @@ class FstabTest(NetworkTest):
         # The empty mount point is not accepted as a replacement, and the store starts without it.
         self.inside(store, "umount", self.disk)
         self.assert_refused(store, ["a", "--replace", "my disk/larder"], "but is not mounted")
-        self.assertIn(f"{self.disk}/larder is not mounted", store.start(*args))
+        banner = store.start(*args)
+        self.assertIn(f"{self.disk}/larder is not mounted", banner)
 
         # The disk is used once it is mounted, and nothing was written below the mount point.
         self.inside(store, "mount", "--bind", store / "device", self.disk)
-        store.await_banner(2)
+        store.await_banner(count=2)  # The store restarts its programs, and prints the banner again.
         wait_for("both disks are up", lambda: [volume["state"] for volume in store.volumes()] == ["up"] * 2,
                  every=0.1, ignoring=OSError)
         self.assertEqual(list(self.disk.iterdir()), [])  # The mount is not visible from here.
@@ -92,7 +112,10 @@ class FstabTest(NetworkTest):
     def test_a_store_below_a_bare_mount_point_still_starts(self):
         self.store.run("my disk/larder", "--setup-only")
         self.list_in_fstab(self.disk)
-        self.assertIn("would hide the objects", self.store.run("my disk/larder", "--setup-only"))
+
+        output = self.store.run("my disk/larder", "--setup-only")
+
+        self.assertIn("would hide the objects", output)
 
 
 class ServiceTest(ServerTest):

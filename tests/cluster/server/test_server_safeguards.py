@@ -24,7 +24,8 @@ class SafeguardsTest(ServerTest):
         path.write_text(json.dumps(record))
 
         # The store stays open and on loopback, although it now has a volume that it does not run itself.
-        self.assertIn("open to every user of this machine.\n", store.run("a"))
+        output = store.run("a")
+        self.assertIn("open to every user of this machine.\n", output)
         self.assertIn("master = http://127.0.0.1:", (store / "a/client.conf").read_text())
 
     def test_an_unreadable_copy_does_not_lead_to_new_access_keys(self):
@@ -39,8 +40,8 @@ class SafeguardsTest(ServerTest):
         broken = store / "b/security-copy/credentials"
         broken.unlink()
         broken.mkdir()  # Unlike a file without permissions, this is unreadable even for root.
-        self.assertIn(f"cannot restore a file from {broken}",
-                      store.run("a", "b", "c", "--replace", "a", "--setup-only", status=1))
+        refusal = store.run("a", "b", "c", "--replace", "a", "--setup-only", status=1)
+        self.assertIn(f"cannot restore a file from {broken}", refusal)
 
         # Without the unreadable copy, the credentials are restored from the copy on "c".
         broken.rmdir()
@@ -49,16 +50,20 @@ class SafeguardsTest(ServerTest):
 
     def test_a_replaced_first_machine_keeps_the_latest_replicas(self):
         first = self.local_machine()
-        second = self.machine(["--listen", self.local_machine().host, "--port", first.port])
+        other_address = self.local_machine().host
+        second = self.machine(["--listen", other_address, "--port", first.port])
         (first / "secret").write_text("a cluster secret that is long enough\n")
         first.start("a", "--secret", "secret", "--replicas", "1")
         second.start("a", "--token", first / "a/security/token")
 
-        # The second machine's token learns of the new number, and brings it back to the wiped machine.
+        # The token is the file with which a machine joins. The second machine's copy learns the new number.
         first.restart("a", "--replicas", "2")
         token = second / "a/security/token"
         wait_for("the token is current", lambda: json.loads(token.read_text())["replicas"] == 2,
                  ignoring=OSError)
+
+        # That copy brings the number back to the wiped machine.
         first.stop()
         wipe(first / "a")
-        self.assertIn("2 disks and 2 replicas", first.start("--token", token, "--replace", "a"))
+        banner = first.start("--token", token, "--replace", "a")
+        self.assertIn("2 disks and 2 replicas", banner)

@@ -11,6 +11,7 @@ import pathlib
 import re
 import signal
 from concurrent.futures import ThreadPoolExecutor
+from typing import NamedTuple
 from urllib.parse import urlencode
 
 from command_runner import ANY, run_larder
@@ -25,18 +26,27 @@ from timing import real_timeouts
 from waiting import wait_for
 
 CONSOLE_OFFSET = 11  # local_machine() puts the console this far above the master's port.
-RELEASE_1_3, RELEASE_1_4 = "bcd1197c", "7081097b"  # These are commits.
+# These are commits.
+RELEASE_1_3 = "bcd1197c"
+RELEASE_1_4 = "7081097b"
 ROOT = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=root-password", "LARDER_BUCKETS=photos"]
-MINIO_ROOT = [variable.replace("LARDER_ROOT", "MINIO_ROOT") for variable in ROOT]
+MINIO_ROOT = ["MINIO_ROOT_USER=root", "MINIO_ROOT_PASSWORD=root-password", "LARDER_BUCKETS=photos"]
 OPENID = "MINIO_IDENTITY_OPENID_"
+BASIC_VARIABLES = ["CONFIG_URL", "CLIENT_ID", "CLIENT_SECRET"]  # openid_variables() always sets these.
+
+
+class Session(NamedTuple):
+    access_key: str
+    secret_key: str
+    token: str
 
 
 class SessionClient(Endpoint):
     """Signs its requests to a machine's S3 endpoint with a temporary access key."""
 
     def __init__(self, machine, session):
-        super().__init__(machine.settings["s3"], session[:2])
-        self.token = session[2]
+        super().__init__(machine.settings["s3"], (session.access_key, session.secret_key))
+        self.token = session.token
 
     def _sign(self, method, path, body, fields, query, expires):
         fields["x-amz-security-token"] = self.token
@@ -67,15 +77,16 @@ class WithIssuer:
         return self.patiently(lambda: Endpoint(machine.settings["s3"], None).post("/", body, FORM), expected)
 
     def sign_in(self, machine, **claims):
-        """Returns a temporary access key, its secret key and its session token."""
         response = self.exchange(machine, 200, **claims)
-        return tuple(text(response, "*/Credentials/" + name)
-                     for name in ("AccessKeyId", "SecretAccessKey", "SessionToken"))
+        return Session(access_key=text(response, "*/Credentials/AccessKeyId"),
+                       secret_key=text(response, "*/Credentials/SecretAccessKey"),
+                       token=text(response, "*/Credentials/SessionToken"))
 
     def assert_sso_is_off(self, machine):
         self.assertIn(b"it has no --oidc-issuer", self.exchange(machine, 403).body)
 
     def assert_works(self, machine, session):
+        """Writes the machine's address to /photos/a with the session, and reads it back."""
         self.patiently(lambda: SessionClient(machine, session).put("/photos/a", machine.host.encode()), 200)
         response = self.patiently(lambda: SessionClient(machine, session).get("/photos/a"), 200)
         self.assertEqual(response.body, machine.host.encode())
@@ -109,7 +120,10 @@ class OneMachine(WithIssuer, ServerTest):
         self.assertNotIn(CLIENT_SECRET, json.dumps(store.admin("status")))
 
     def test_sessions_last_until_they_are_ended_or_their_option_is_left_out(self):
-        store, options = self.machine_with(ROOT), self.issuer.options("--oidc-policies", "readonly,readwrite")
+        store = self.machine_with(ROOT)
+        options = self.issuer.options("--oidc-policies", "readonly,readwrite")
+
+        # The banner names the issuer and the redirect URI, and a user can sign in.
         banner = store.start("a", *options)
         self.assertIn(f"Issuer      {self.issuer.url}\n", banner)
         self.assertIn(f"https://{store.host}:{store.port + CONSOLE_OFFSET}/sign-in/callback", banner)
@@ -139,21 +153,27 @@ class OneMachine(WithIssuer, ServerTest):
         store.start("a", *self.issuer.options("--oidc-subject", "job=readwrite"))
         session = self.sign_in(store, sub="job")
 
-        # A writer cannot end the session, but an administrator can, even without the cluster secret.
-        for permission, exit_status in ("write", 1), ("admin", 0):
-            self.assert_works(store, session)
+        def end_sessions_as(permission, *, exit_status):
+            """Runs the command with a new access key, and without the cluster secret."""
             added = store.run_larder("key", "add", permission, "--permissions", permission).stdout
             secret = re.search(r"Secret key: +(\S+)", added)[1]
             variables = {"LARDER_ACCESS_KEY": permission, "LARDER_SECRET_KEY": secret,
                          "LARDER_TLS_CA": store.settings["tls-ca"]}
             run_larder("key", "end-sessions", "--master", store.url, variables=variables,
                        exit_status=exit_status)
+
+        self.assert_works(store, session)
+        end_sessions_as("write", exit_status=1)
+        self.assert_works(store, session)
+
+        end_sessions_as("admin", exit_status=0)
         self.assert_ended(store, session)
 
     def test_the_stored_secret_is_neither_mirrored_nor_listed(self):
         """The secret from which sessions are derived is stored with the access keys. It must appear neither
         in their lists nor in the mirror, the file to which the store copies them."""
-        store, options = self.machine_with(ROOT), self.issuer.options("--oidc-policies", "readwrite")
+        store = self.machine_with(ROOT)
+        options = self.issuer.options("--oidc-policies", "readwrite")
         mirror = store / "a/security/credentials"
 
         def mirrored_names():
@@ -164,12 +184,16 @@ class OneMachine(WithIssuer, ServerTest):
             return [store.run_larder("key", *words, *form).stdout
                     for words in (["list"], ["policy", "list"]) for form in ([], ["--json"])]
 
+        # Without an issuer, there are no sessions to end.
         store.start("a")
         self.assertIn("--oidc-issuer", store.run_larder("key", "end-sessions", exit_status=1).stderr)
-        listed, before = listings(), mirrored_names()
+        listings_before = listings()
+        names_before = mirrored_names()
+
+        # Single sign-on adds nothing to the lists.
         store.restart("a", *options)
         session = self.sign_in(store, groups="readwrite")
-        self.assertEqual(listings(), listed)
+        self.assertEqual(listings(), listings_before)
 
         # Neither an offline edit nor a new root password disturbs the sessions, or reveals their secret.
         store.stop()
@@ -181,14 +205,17 @@ class OneMachine(WithIssuer, ServerTest):
         store.run_larder("key", "add", "last")
         wait_for("the file has the last access key", lambda: "last" in mirrored_names(),
                  every=0.1, ignoring=OSError)
-        self.assertEqual(mirrored_names() - before, {"offline", "last"})
+        self.assertEqual(mirrored_names() - names_before, {"offline", "last"})
         self.assertNotIn("refused", store.logs())
 
     def test_the_master_config_has_the_options_and_the_command_line_overrides_it(self):
-        store, words = self.machine_with(MINIO_ROOT), self.issuer.options("--oidc-policies", "readwrite")
+        store = self.machine_with(MINIO_ROOT)
+        words = self.issuer.options("--oidc-policies", "readwrite")  # Names and values alternate.
         store.more["master"] = [f"{name}={value}" for name, value in zip(words[::2], words[1::2])]
+
+        # The file's grant and the command line's grant both apply, and MinIO's variables do not.
         banner = store.start("a", "--oidc-subject", "job=readwrite", env=self.openid_variables())
-        self.assertCountEqual(ignored(banner), ["CONFIG_URL", "CLIENT_ID", "CLIENT_SECRET"])
+        self.assertCountEqual(ignored(banner), BASIC_VARIABLES)
         self.assert_works(store, self.sign_in(store, groups="readwrite"))
         self.assert_works(store, self.sign_in(store, sub="job"))
         self.exchange(store, 403, groups="readonly", policy="readonly")
@@ -199,31 +226,47 @@ class OneMachine(WithIssuer, ServerTest):
         store.restart("a", "--oidc-issuer=")
         self.assert_sso_is_off(store)
 
+    def test_a_store_without_access_keys_refuses_an_issuer(self):
+        store = self.machine_with([])
+        options = self.issuer.options("--oidc-policies", "readonly")
+
+        self.assert_refused(store, ["a", *options], "needs a store with access keys", status=2)
+
     def test_invalid_options_are_refused_before_anything_is_written(self):
-        store, valid = self.machine_with([]), ["a", *self.issuer.options("--oidc-policies", "readonly")]
-        self.assert_refused(store, valid, "needs a store with access keys", status=2)
-        store.env = ROOT
-        for more, message in ((["--oidc-issuer", "http://id.localhost:1"], "--oidc-insecure-http"),
-                              (["--oidc-extra-issuer", self.issuer.url], "Add audience="),
-                              (["--oidc-client-id="], "--oidc-client-id"),
-                              (["--oidc-client-secret-file", "absent"],
-                               "--oidc-client-secret-file: there is no such file"),
-                              (["--oidc-ca", "absent"], "absent"),
-                              (["--oidc-subject", "job"], "--oidc-subject"),
-                              (["--oidc-scopes", "profile", "email"], "would become a new disk")):
-            self.assert_refused(store, valid + more, message, status=2)
+        store = self.machine_with(ROOT)
+        valid = ["a", *self.issuer.options("--oidc-policies", "readonly")]
+        cases = {  # Each case has the further options and the message.
+            "issuer without TLS": (["--oidc-issuer", "http://id.localhost:1"], "--oidc-insecure-http"),
+            "extra issuer without an audience": (["--oidc-extra-issuer", self.issuer.url], "Add audience="),
+            "empty client ID": (["--oidc-client-id="], "--oidc-client-id"),
+            "missing secret file": (["--oidc-client-secret-file", "absent"],
+                                    "--oidc-client-secret-file: there is no such file"),
+            "missing CA file": (["--oidc-ca", "absent"], "absent"),
+            "subject without a policy": (["--oidc-subject", "job"], "--oidc-subject"),
+            "scopes without a comma": (["--oidc-scopes", "profile", "email"], "would become a new disk"),
+        }
+        for case, (options, message) in cases.items():
+            with self.subTest(case):
+                self.assert_refused(store, valid + options, message, status=2)
 
     def test_the_master_refuses_invalid_options_in_its_config(self):
         store = self.machine_with(ROOT)
+
         store.more["master"] = ["--oidc-subject=job"]
         output = store.run("a", *self.issuer.options("--oidc-policies", "readonly"), status=2)
         self.assertIn("--oidc-subject: 'job' is not SUBJECT=POLICY", output)
+
         store.more["master"] = ["--oidc-subject=job=a \\", "--audience=b"]
-        self.assertIn("a backslash does not continue", store.run("a", status=2))
+        output = store.run("a", status=2)
+        self.assertIn("a backslash does not continue", output)
 
     def test_minios_variables(self):
-        store, trust = self.machine_with(MINIO_ROOT), ["--oidc-ca", self.issuer.ca]
+        """MinIO's variables configure single sign-on at each start of a store with MinIO's root key."""
+        store = self.machine_with(MINIO_ROOT)
+        trust = ["--oidc-ca", self.issuer.ca]
         store.run("a", "--setup-only")
+
+        # By default, the claim "policy" names the policies, and no group is an administrator.
         store.env += self.openid_variables(REDIRECT_URI="https://minio.example/oauth_callback",
                                            DISPLAY_NAME="Work")
         output = store.start("a", *trust)
@@ -233,8 +276,11 @@ class OneMachine(WithIssuer, ServerTest):
         self.assert_works(store, self.sign_in(store, policy="unknown,readwrite"))
         self.exchange(store, 403, groups="readwrite")
         self.assertNotIn("admin", self.oidc_options(store))
+
+        # The client secret reaches the master only through a private file.
         secret = pathlib.Path(self.oidc_options(store)["client-secret-file"])
-        self.assertEqual((secret.read_text(), secret.stat().st_mode & 0o777), (CLIENT_SECRET + "\n", 0o600))
+        self.assertEqual(secret.read_text(), CLIENT_SECRET + "\n")
+        self.assertEqual(secret.stat().st_mode & 0o777, 0o600)
         self.assert_secret_is_hidden(store)
 
         # The variables also apply on a machine that joins.
@@ -255,8 +301,8 @@ class OneMachine(WithIssuer, ServerTest):
         self.assertCountEqual(ignored(output), ["CONFIG_URL_OLD", "CLIENT_ID_OLD", "CLIENT_SECRET_OLD"])
         self.assert_works(store, self.sign_in(store, **{"s3:roles": ["readwrite"]}))
         self.exchange(store, 403, policy="readwrite", roles="readwrite")
-        self.assertLess({"admin": "operators", "scopes": "openid,email"}.items(),
-                        self.oidc_options(store).items())
+        self.assertEqual(self.oidc_options(store)["admin"], "operators")
+        self.assertEqual(self.oidc_options(store)["scopes"], "openid,email")
 
         # Without the variables, the file with the client secret is removed.
         store.env = MINIO_ROOT
@@ -268,36 +314,52 @@ class OneMachine(WithIssuer, ServerTest):
         present = self.openid_variables("_B", ROLE_POLICY="readonly")
         added = self.openid_variables("_A", CONFIG_URL=self.issuer.url + "/a" + DISCOVERY, CLIENT_ID="a")
 
-        # The starts follow each other on one store, which remembers its main issuer.
-        starts = [
-            # the variables, the message, whether single sign-on is on
-            ([], "", False),
-            (present, "EVERY token", True),
-            (present + added, "would become the main issuer", False),
-            (added, "has changed", True),
-            (present + added, "for workloads only", True),
-        ]
-        for variables, message, is_on in starts:
-            self.assertIn(message, store.start("a", env=variables))
-            self.assertEqual(bool(self.oidc_options(store)), is_on)
+        def start_and_stop(variables, *, expect_sso):
+            banner = store.start("a", env=variables)
+            self.assertEqual(bool(self.oidc_options(store)), expect_sso)
             store.stop()
+            return banner
 
-    def test_other_options_and_any_in_the_master_config_turn_the_variables_off(self):
+        # The first provider becomes the main issuer, which the store remembers.
+        start_and_stop([], expect_sso=False)
+        banner = start_and_stop(present, expect_sso=True)
+        self.assertIn("EVERY token", banner)
+
+        # A provider that would displace it turns single sign-on off.
+        banner = start_and_stop(present + added, expect_sso=False)
+        self.assertIn("would become the main issuer", banner)
+
+        # After one start with only the new provider, both can be used together.
+        banner = start_and_stop(added, expect_sso=True)
+        self.assertIn("has changed", banner)
+        banner = start_and_stop(present + added, expect_sso=True)
+        self.assertIn("for workloads only", banner)
+
+    def assert_variables_are_turned_off(self, store, *options):
+        output = store.start("a", "--oidc-ca", self.issuer.ca, *options)
+        self.assertCountEqual(ignored(output), BASIC_VARIABLES)
+        self.assertIn("replace all the variables with --oidc options", output)
+        self.assert_sso_is_off(store)
+        store.stop()
+
+    def test_an_oidc_option_on_the_command_line_turns_the_variables_off(self):
         store = self.machine_with(MINIO_ROOT + self.openid_variables())
 
-        # Each of these options turns all variables off, and the start says so.
-        for options, config in ((["--oidc-issuer="], []), (["--oidc-claim", "groups"], []),
-                                (["--oidc-subject", "job=readonly"], []), (["--oidc-policies="], []),
-                                ([], ['--oidc-policies=""']), ([], ["--OIDC_ADMIN=operators"])):
-            store.more["master"] = config
-            output = store.start("a", "--oidc-ca", self.issuer.ca, *options)
-            self.assertCountEqual(ignored(output), ["CONFIG_URL", "CLIENT_ID", "CLIENT_SECRET"])
-            self.assertIn("replace all the variables with --oidc options", output)
-            self.assert_sso_is_off(store)
-            store.stop()
+        self.assert_variables_are_turned_off(store, "--oidc-issuer=")
+        self.assert_variables_are_turned_off(store, "--oidc-claim", "groups")
+        self.assert_variables_are_turned_off(store, "--oidc-subject", "job=readonly")
+        self.assert_variables_are_turned_off(store, "--oidc-policies=")
 
-        # With a complete set of options, only their grants apply.
-        store.more["master"] = []
+    def test_an_oidc_option_in_the_master_config_turns_the_variables_off(self):
+        store = self.machine_with(MINIO_ROOT + self.openid_variables())
+
+        for line in '--oidc-policies=""', "--OIDC_ADMIN=operators":
+            store.more["master"] = [line]
+            self.assert_variables_are_turned_off(store)
+
+    def test_with_a_complete_set_of_options_the_variables_grant_nothing(self):
+        store = self.machine_with(MINIO_ROOT + self.openid_variables())
+
         store.start("a", *self.issuer.options("--oidc-subject", "job=readonly"))
         self.sign_in(store, sub="job")
         self.exchange(store, 403, policy="readwrite", groups="readwrite")
@@ -305,62 +367,75 @@ class OneMachine(WithIssuer, ServerTest):
     def test_a_master_config_that_is_a_pipe_turns_the_variables_off(self):
         store = self.machine_with(MINIO_ROOT + self.openid_variables())
         os.mkfifo(store / "pipe")
+
         output = store.run("a", "--master-config", store / "pipe", "--setup-only")
-        self.assertCountEqual(ignored(output), ["CONFIG_URL", "CLIENT_ID", "CLIENT_SECRET"])
+
+        self.assertCountEqual(ignored(output), BASIC_VARIABLES)
         self.assertIn("is a pipe", output)
         self.assertFalse((store / "a/minio-client-secret").exists())
 
     def test_variables_that_larder_cannot_follow_leave_single_sign_on_off(self):
         store = self.machine_with(MINIO_ROOT)
-        cases = ((self.openid_variables(ROLE_POLICY="readonly", CLAIM_NAME="groups"), "both ROLE_POLICY and"),
-                 (self.openid_variables() + self.openid_variables("_SECOND"), "only one provider"),
-                 (self.openid_variables() + self.openid_variables("_SECOND", ROLE_POLICY="a"),
-                  "the same CLIENT_ID"),
-                 (self.openid_variables(CONFIG_URL="127.0.0.1:1" + DISCOVERY), "must begin with https://"),
-                 (self.openid_variables(CLIENT_ID="larder,account"), "contains a comma"),
-                 (self.openid_variables(CLAIM_NAME="realm_access.roles"), "nested claim"),
-                 (self.openid_variables(CLIENT_ID=" "), "CLIENT_ID is not set"),
-                 (self.openid_variables() + self.openid_variables("_CI", CLIENT_ID=" "),
-                  "CONFIG_URL_CI is invalid"),
-                 (self.openid_variables(ENABLE="off"), "is enabled"),
-                 (self.openid_variables(ENABLE="perhaps"), "is enabled"))
-        for variables, reason in cases:
-            store.env = MINIO_ROOT + variables
-            output = store.run("a", "--setup-only")
-            self.assertIn("CONFIG_URL", ignored(output))
-            self.assertIn(reason, output)
-            self.assertFalse((store / "a/minio-client-secret").exists())
+        provider = self.openid_variables
+        cases = {  # Each case has the variables and the reason that the start gives.
+            "a role and a claim": (provider(ROLE_POLICY="readonly", CLAIM_NAME="groups"),
+                                   "both ROLE_POLICY and"),
+            "two providers without a role": (provider() + provider("_SECOND"), "only one provider"),
+            "two providers with one client": (provider() + provider("_SECOND", ROLE_POLICY="a"),
+                                              "the same CLIENT_ID"),
+            "URL without a scheme": (provider(CONFIG_URL="127.0.0.1:1" + DISCOVERY),
+                                     "must begin with https://"),
+            "list of clients": (provider(CLIENT_ID="larder,account"), "contains a comma"),
+            "claim with a dot": (provider(CLAIM_NAME="realm_access.roles"), "nested claim"),
+            "blank client": (provider(CLIENT_ID=" "), "CLIENT_ID is not set"),
+            "blank client of a second provider": (provider() + provider("_CI", CLIENT_ID=" "),
+                                                  "CONFIG_URL_CI is invalid"),
+            "disabled provider": (provider(ENABLE="off"), "is enabled"),
+            "invalid value of ENABLE": (provider(ENABLE="perhaps"), "is enabled"),
+        }
+        for case, (variables, reason) in cases.items():
+            with self.subTest(case):
+                store.env = MINIO_ROOT + variables
+                output = store.run("a", "--setup-only")
+                self.assertIn("CONFIG_URL", ignored(output))
+                self.assertIn(reason, output)
+                self.assertFalse((store / "a/minio-client-secret").exists())
 
-        store.start("a", env=self.openid_variables(CLAIM_NAME="a.b", ENABLE="on"))
+        # A real start with such variables succeeds. None of the starts has revealed the client secret.
+        store.start("a", env=provider(CLAIM_NAME="a.b", ENABLE="on"))
         self.assertEqual(self.oidc_options(store), {})
         self.assert_secret_is_hidden(store)
 
-        # A store without access keys ignores the variables too.
-        open_store = self.machine_with(self.openid_variables())
-        self.assertIn("CONFIG_URL", ignored(open_store.start("a")))
-        self.assertEqual(self.oidc_options(open_store), {})
+    def test_a_store_without_access_keys_ignores_the_variables(self):
+        store = self.machine_with(self.openid_variables())
 
-    def test_a_store_of_release_1_3_ignores_the_variables_and_that_release_reads_a_new_store(self):
-        store, earlier = (self.machine_with(MINIO_ROOT + self.openid_variables()),
-                          build_release(RELEASE_1_3) + "/larder")
-        store.program = earlier
+        banner = store.start("a")
+
+        self.assertIn("CONFIG_URL", ignored(banner))
+        self.assertEqual(self.oidc_options(store), {})
+
+    def test_a_store_of_release_1_3_ignores_the_variables(self):
+        store = self.machine_with(MINIO_ROOT + self.openid_variables())
+        store.program = build_release(RELEASE_1_3) + "/larder"
         store.start("a")
         self.assertIn("upgrade it", store.run_larder("key", "end-sessions", exit_status=1).stderr)
 
         # After the upgrade, the variables are ignored, also on a machine that joins.
         store.program = LARDER
-        self.assertCountEqual(ignored(store.restart("a")), ["CONFIG_URL", "CLIENT_ID", "CLIENT_SECRET"])
+        banner = store.restart("a")
+        self.assertCountEqual(ignored(banner), BASIC_VARIABLES)
         self.assert_sso_is_off(store)
         joined = self.machine_with(store.env)
         output = joined.run("a", "--token", store / "a/security/token", "--setup-only")
         self.assertIn("CONFIG_URL", ignored(output))
-        store.stop()
 
-        # A new store follows them. Release 1.3 reads its objects, but accepts none of its sessions.
+    def test_release_1_3_reads_a_new_store_but_accepts_none_of_its_sessions(self):
+        store = self.machine_with(MINIO_ROOT + self.openid_variables())
         store.start("new", "--oidc-ca", self.issuer.ca)
         session = self.sign_in(store, policy="readwrite")
         self.assert_works(store, session)
-        store.program = earlier
+
+        store.program = build_release(RELEASE_1_3) + "/larder"
         store.restart("new")
         self.assert_readable(store, {"/photos/a": store.host.encode()})
         self.assert_ended(store, session)
@@ -376,42 +451,54 @@ class OneMachine(WithIssuer, ServerTest):
         # This leaves a public bucket for the next start to create.
         store.run("a", "--setup-only", "--buckets", "open:download")
 
-        store.program, store.env = LARDER, self.openid_variables()
-        self.assertEqual(ignored(store.start("a", "--oidc-ca", self.issuer.ca)), [])
+        store.program = LARDER
+        store.env = self.openid_variables()
+        banner = store.start("a", "--oidc-ca", self.issuer.ca)
+
+        self.assertEqual(ignored(banner), [])
         self.assert_works(store, session)
         self.assert_works(store, self.sign_in(store, policy="readwrite"))
         self.expect(Endpoint(store.settings["s3"], ("root", "with  spaces")).get("/photos/a"), 200)
         self.patiently(lambda: Endpoint(store.settings["s3"], None).get("/open"), 200)
 
     def test_a_store_of_release_1_4_admits_nobody_new_until_it_is_told_to(self):
-        store, trust = self.machine_with(MINIO_ROOT), ["--oidc-ca", self.issuer.ca]
+        store = self.machine_with(MINIO_ROOT)
+        trust = ["--oidc-ca", self.issuer.ca]
         store.program = build_release(RELEASE_1_4) + "/larder"
         store.run("a", "--setup-only")
         store.program = LARDER
 
         # These variables enable nothing in a store of release 1.4, and the start says how to opt in.
-        for variables in (self.openid_variables(ROLE_POLICY="readonly"),
-                          self.openid_variables()
-                          + self.openid_variables("_B", CLIENT_ID="b", ROLE_POLICY="readonly"),
-                          self.openid_variables(CONFIG_URL="http://127.0.0.1:1" + DISCOVERY)):
-            self.assertIn("LARDER_MINIO_OPENID=on", store.start("a", *trust, env=variables))
+        with_a_role = self.openid_variables(ROLE_POLICY="readonly")
+        two_providers = (self.openid_variables()
+                         + self.openid_variables("_B", CLIENT_ID="b", ROLE_POLICY="readonly"))
+        without_tls = self.openid_variables(CONFIG_URL="http://127.0.0.1:1" + DISCOVERY)
+        for variables in with_a_role, two_providers, without_tls:
+            banner = store.start("a", *trust, env=variables)
+            self.assertIn("LARDER_MINIO_OPENID=on", banner)
             self.assert_sso_is_off(store)
             store.stop()
 
         # MinIO's wider rules for audiences, and its redirect URI, apply only after opting in.
         store.env += self.openid_variables(REDIRECT_URI="https://minio.example/oauth_callback")
-        # The first token names the client only in "azp", and the second only as one of two audiences. Each
-        # row has the expected status for both tokens.
-        forms = {"aud": "account", "azp": CLIENT_ID}, {"aud": [CLIENT_ID, "account"], "azp": "ci"}
-        for options, env, statuses in (([], [], (400, 400)), (["--oidc-party", CLIENT_ID], [], (200, 400)),
-                                       (["--minio-openid"], [], (200, 200)),
-                                       ([], ["LARDER_MINIO_OPENID=on"], (200, 200))):
+
+        def check_start(*options, env=(), has_opted_in, azp_status, audience_status):
+            """One token names the client only in "azp", and the other only as one of two audiences."""
             output = store.start("a", *trust, *options, env=env)
-            self.assertEqual("LARDER_MINIO_OPENID=on" in output, 400 in statuses)
-            self.assertEqual("redirect-uri" in self.oidc_options(store), 400 not in statuses)
-            for claims, expected in zip(forms, statuses):
-                self.exchange(store, expected, policy="readwrite", **claims)
+            if has_opted_in:
+                self.assertNotIn("LARDER_MINIO_OPENID=on", output)
+                self.assertIn("redirect-uri", self.oidc_options(store))
+            else:
+                self.assertIn("LARDER_MINIO_OPENID=on", output)
+                self.assertNotIn("redirect-uri", self.oidc_options(store))
+            self.exchange(store, azp_status, policy="readwrite", aud="account", azp=CLIENT_ID)
+            self.exchange(store, audience_status, policy="readwrite", aud=[CLIENT_ID, "account"], azp="ci")
             store.stop()
+
+        check_start(has_opted_in=False, azp_status=400, audience_status=400)
+        check_start("--oidc-party", CLIENT_ID, has_opted_in=False, azp_status=200, audience_status=400)
+        check_start("--minio-openid", has_opted_in=True, azp_status=200, audience_status=200)
+        check_start(env=["LARDER_MINIO_OPENID=on"], has_opted_in=True, azp_status=200, audience_status=200)
 
 
 class ThreeMachines(WithIssuer, FailoverTest):
@@ -424,8 +511,10 @@ class ThreeMachines(WithIssuer, FailoverTest):
                 self.assertEqual(LIBC.setns(network.fileno(), CLONE_NEWNET), 0)
             return Issuer(port=self.issuer.port)
 
+        # setns() affects only the calling thread, so the test itself stays in its own network.
         with ThreadPoolExecutor(1) as thread:
-            self.addCleanup(thread.submit(listen).result().close)
+            issuer = thread.submit(listen).result()
+        self.addCleanup(issuer.close)
         machine.options += self.issuer.options("--oidc-policies", "readwrite")
         return machine
 
