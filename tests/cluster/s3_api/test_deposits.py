@@ -3,8 +3,8 @@
 Such an upload is a deposit. The follower sends the leader a receipt, and the leader then has the deposit
 adopted as the object, or discarded. expecting_deposits() checks how many uploads had each outcome.
 
-`self.s3` is a client of the follower, and BODY has the smallest size that is deposited. put_all_but_last_byte() sends a PUT
-except for its last byte, and finish() completes it. await_deposits() uploads until an upload is deposited.
+`self.s3` is a client of the follower, and BODY has the smallest size that is deposited. finish() completes an
+upload from put_all_but_last_byte(). await_deposits() uploads until an upload is deposited.
 """
 import hashlib
 import json
@@ -24,7 +24,8 @@ from sessions import Session, forge, policy, put_in_signed_chunks, statement
 from timing import no_stalls
 from waiting import wait_for
 
-CRC, SHA = "x-amz-checksum-crc32", "x-amz-checksum-sha256"
+CRC = "x-amz-checksum-crc32"
+SHA = "x-amz-checksum-sha256"
 WITH_LOCK = {"x-amz-bucket-object-lock-enabled": "true"}
 MAX_VALUE = 6 * MIB
 
@@ -44,23 +45,28 @@ def digests(data):
 
 def with_trailer(data, checksum):
     """Returns an aws-chunked body and its headers."""
-    return (b"%x\r\n%s\r\n0\r\n%s:%s\r\n\r\n" % (len(data), data, CRC.encode(), checksum.encode()),
-            {"x-amz-content-sha256": "STREAMING-UNSIGNED-PAYLOAD-TRAILER", "content-encoding": "aws-chunked",
-             "x-amz-decoded-content-length": len(data), "x-amz-trailer": CRC})
+    body = b"%x\r\n%s\r\n0\r\n%s:%s\r\n\r\n" % (len(data), data, CRC.encode(), checksum.encode())
+    headers = {"x-amz-content-sha256": "STREAMING-UNSIGNED-PAYLOAD-TRAILER", "x-amz-trailer": CRC,
+               "content-encoding": "aws-chunked", "x-amz-decoded-content-length": len(data)}
+    return body, headers
 
 
-def in_http_chunks(data, fields):
-    return b"%x\r\n%s\r\n0\r\n\r\n" % (len(data), data), {**fields, "transfer-encoding": "chunked"}
+def in_http_chunks(data, headers):
+    """Returns a body with HTTP's chunked encoding, and its headers."""
+    body = b"%x\r\n%s\r\n0\r\n\r\n" % (len(data), data)
+    return body, {**headers, "transfer-encoding": "chunked"}
 
 
 class Uploads(DepositTest):
-    """The store has the default of ten subvolumes."""
+    """The tests share a store with three volumes of ten disks. Each has a new bucket, with an unused
+    `object_key`."""
 
     @classmethod
     def setUpClass(cls):
         accounts = file_with("%s %s admin\n%s %s read\nanonymous - write /public/\n" % (*ROOT, *READER))
-        cluster = cls.cluster = SecretMasters(["--credentials", accounts, f"--max-value={MAX_VALUE}",
-                                               "--s3-domain=s3.example"], start=False)
+        options = ["--credentials", accounts, f"--max-value={MAX_VALUE}", "--s3-domain=s3.example"]
+        cluster = SecretMasters(options, start=False)
+        cls.cluster = cluster
         for master in cluster.masters:
             master.argv += ["--access-log=changes", "--access-log-dir", cluster.path(master.name + ".access")]
         start_together(cluster.volumes)
@@ -84,55 +90,75 @@ class Uploads(DepositTest):
     def test_objects(self):
         for body in BODY, PART[:MIB - 10], PART:
             with self.subTest(size=len(body)), self.expecting_deposits(adopted=1):
-                self.assertEqual(self.ok(self.s3.put(self.object_key, body, FIELDS)).headers["etag"],
-                                 etag(body))
+                response = self.ok(self.s3.put(self.object_key, body, FIELDS))
+
+                self.assertEqual(response.headers["etag"], etag(body))
                 self.assert_object(self.object_key, body, {**FIELDS, "etag": etag(body)})
                 self.assertEqual(len(self.cluster.record(self.object_key)["volumes"]), 3)
 
-    def test_names(self):
+    def test_unusual_and_long_keys_are_deposited(self):
         for key in self.bucket + "/a b?%+é//", self.bucket + "/" + "long" * 250:
             with self.expecting_deposits(adopted=1):
                 self.ok(self.s3.put(key, BODY))
             self.assert_object(key, BODY)
-        with self.expecting_deposits(adopted=1):
-            self.ok(S3(self.s3.port, ROOT, self.bucket[1:] + ".s3.example").put("/k", BODY))
-        self.assert_object(self.object_key, BODY)
 
-    def test_parts(self):
-        upload = self.begin_multipart(self.object_key, (), {**FIELDS, "x-amz-checksum-algorithm": "CRC32",
-                                                            "x-amz-checksum-type": "FULL_OBJECT"})
+    def test_an_upload_with_the_bucket_in_the_host_is_deposited(self):
+        hosted = S3(self.s3.port, ROOT, host=self.bucket[1:] + ".s3.example")
+
+        with self.expecting_deposits(adopted=1):
+            self.ok(hosted.put("/k", BODY))
+
+        self.assert_object(self.bucket + "/k", BODY)
+
+    def test_parts_are_deposited_with_their_checksums(self):
+        key = self.object_key
+        headers = {**FIELDS, "x-amz-checksum-algorithm": "CRC32", "x-amz-checksum-type": "FULL_OBJECT"}
+        upload = self.begin_multipart(key, fields=headers)
+
+        # The first part has its checksum in a header, and the second in a trailer.
         with self.expecting_deposits(adopted=2):
-            first = self.s3.put(self.object_key, PART, {CRC: crc32(PART)}, uploadId=upload, partNumber=1)
-            last = self.s3.put(self.object_key, *with_trailer(BODY, crc32(BODY)), uploadId=upload,
-                               partNumber=2)
-            self.assertEqual([self.ok(response).headers[CRC] for response in (first, last)],
-                             [crc32(PART), crc32(BODY)])
-            self.ok(self.s3.complete(self.object_key, upload, [PART, BODY]))
-        self.assert_object(self.object_key, PART + BODY, FIELDS)
-        self.assertEqual(self.checksum_of(self.object_key), crc32(PART + BODY))
+            first = self.ok(self.s3.put(key, PART, {CRC: crc32(PART)}, uploadId=upload, partNumber=1))
+            self.assertEqual(first.headers[CRC], crc32(PART))
+            second = self.ok(self.s3.put(key, *with_trailer(BODY, crc32(BODY)), uploadId=upload,
+                                         partNumber=2))
+            self.assertEqual(second.headers[CRC], crc32(BODY))
+            self.ok(self.s3.complete(key, upload, [PART, BODY]))
+
+        self.assert_object(key, PART + BODY, FIELDS)
+        self.assertEqual(self.checksum_of(key), crc32(PART + BODY))
 
     def test_the_response_is_the_same_as_the_leaders(self):
-        def digest_headers(s3, fields):
-            headers = self.ok(s3.put(self.object_key, BODY, fields)).headers
-            return {name: value for name, value in headers.items()
+        def digests_in(response):
+            return {name: value for name, value in response.headers.items()
                     if name.startswith(("etag", "x-amz-checksum"))}
 
-        for fields, _ in digests(BODY):
-            with self.subTest(fields), self.expecting_deposits(adopted=1):
-                self.assertEqual(digest_headers(self.s3, fields), digest_headers(self.at_leader(), fields))
+        for headers, _ in digests(BODY):
+            with self.subTest(headers), self.expecting_deposits(adopted=1):
+                from_follower = self.ok(self.s3.put(self.object_key, BODY, headers))
+                from_leader = self.ok(self.at_leader().put(self.object_key, BODY, headers))
+                self.assertEqual(digests_in(from_follower), digests_in(from_leader))
 
-    def test_aws_chunked(self):
-        framed = with_trailer(BODY, crc32(BODY))
-        for key, request in (self.object_key + "1", framed), (self.object_key + "2", in_http_chunks(*framed)):
-            with self.expecting_deposits(adopted=1):
-                self.assertEqual(self.ok(self.s3.put(key, *request)).headers[CRC], crc32(BODY))
-            self.assert_object(key, BODY, {"content-encoding": None})
-            self.assertEqual(self.checksum_of(key), crc32(BODY))
+    def assert_deposited_without_framing(self, framed_body, headers):
+        with self.expecting_deposits(adopted=1):
+            response = self.ok(self.s3.put(self.object_key, framed_body, headers))
+
+        self.assertEqual(response.headers[CRC], crc32(BODY))
+        self.assert_object(self.object_key, BODY, {"content-encoding": None})
+        self.assertEqual(self.checksum_of(self.object_key), crc32(BODY))
+
+    def test_an_aws_chunked_body_is_deposited(self):
+        self.assert_deposited_without_framing(*with_trailer(BODY, crc32(BODY)))
+
+    def test_an_aws_chunked_body_in_http_chunks_is_deposited(self):
+        body, headers = with_trailer(BODY, crc32(BODY))
+        self.assert_deposited_without_framing(*in_http_chunks(body, headers))
+
+    def test_a_body_in_signed_chunks_is_deposited(self):
         with self.expecting_deposits(adopted=1):
             self.ok(put_in_signed_chunks(Session.of(self.s3), self.object_key, BODY))
         self.assert_object(self.object_key, BODY)
 
-    def test_conditions_that_hold(self):
+    def test_uploads_whose_conditions_hold_are_deposited(self):
         with self.expecting_deposits(adopted=2):
             self.ok(self.s3.put(self.object_key, BODY, {"If-None-Match": "*"}))
             self.ok(self.s3.put(self.object_key, BODY + b"2", {"If-Match": etag(BODY)}))
@@ -142,7 +168,7 @@ class Uploads(DepositTest):
         self.set_quota(100 * MIB)
         self.await_deposits()
 
-    def test_over_an_unlinked_key(self):
+    def test_a_deposit_replaces_an_unlinked_object(self):
         """UNLINK is a soft delete, which hides the object but leaves its files on the disks."""
         self.ok(self.s3.put(self.object_key, b"hidden"))
         self.soon(lambda: self.cluster.request("UNLINK", self.object_key), 204)
@@ -157,135 +183,185 @@ class Uploads(DepositTest):
         with self.expecting_deposits(adopted=1):
             self.ok(self.s3.put(self.object_key, BODY))
         for master in self.cluster.masters:
-            line = await_line(master.option("--access-log-dir"), "", bucket=self.bucket[1:], object="k")
-            self.assertEqual((line["operation"], line["access_key"], line["status"], line["bytes"]),
-                             ("PutObject", "root", 200, len(BODY)))
+            directory = master.option("--access-log-dir")
+            line = await_line(directory, name="", bucket=self.bucket[1:], object="k")  # in any file
+            self.assertEqual(line["operation"], "PutObject")
+            self.assertEqual(line["access_key"], "root")
+            self.assertEqual(line["status"], 200)
+            self.assertEqual(line["bytes"], len(BODY))
 
-    def test_other_bodies_are_forwarded(self):
+    def test_a_small_body_is_forwarded(self):
+        with self.expecting_deposits(adopted=0):
+            self.ok(self.s3.put(self.object_key, BODY[:-1]))
+        self.assert_object(self.object_key, BODY[:-1])
+
+    def test_a_body_of_unknown_length_and_a_copy_are_forwarded(self):
+        body, headers = in_http_chunks(BODY, {"x-amz-content-sha256": sha256(BODY)})
+
+        with self.expecting_deposits(adopted=0):
+            self.ok(self.s3.put(self.object_key, body, headers))
+            self.ok(self.s3.copy(self.object_key, self.bucket + "/copy"))
+
+        self.assert_object(self.object_key, BODY)
+        self.assert_object(self.bucket + "/copy", BODY)
+
+    def test_a_form_is_forwarded(self):
         form = (b'--B\r\nContent-Disposition: form-data; name="key"\r\n\r\nform\r\n--B\r\n'
                 b'Content-Disposition: form-data; name="file"; filename="f"\r\n\r\n%s\r\n--B--\r\n' % BODY)
-        self.ok(self.s3.put("/public"))
+        anonymous = endpoint_of(self.follower)
+        self.ok(self.s3.put("/public"))  # The credentials file lets anybody write here.
 
-        # A small body, a body of unknown length, a copy and a form are not deposited.
-        with self.expecting_deposits():
-            self.ok(self.s3.put(self.bucket + "/small", BODY[:-1]))
-            self.ok(self.s3.put(self.object_key,
-                                *in_http_chunks(BODY, {"x-amz-content-sha256": sha256(BODY)})))
-            self.ok(self.s3.copy(self.object_key, self.bucket + "/copy"))
-            self.expect(endpoint_of(self.follower).post(
-                "/public", form, {"Content-Type": "multipart/form-data; boundary=B"}), 204)
-        self.assert_object(self.bucket + "/small", BODY[:-1])
-        for key in self.object_key, self.bucket + "/copy", "/public/form":
-            self.assert_object(key, BODY)
+        with self.expecting_deposits(adopted=0):
+            response = anonymous.post("/public", form, {"Content-Type": "multipart/form-data; boundary=B"})
+            self.expect(response, 204)
 
-    def test_refusals_before_the_body(self):
-        def refused(status, code, key=self.object_key, body=BODY, fields=None, s3=self.s3, **query):
-            with self.subTest(code), s3.begin("PUT", key, body, fields, **query) as connection:
+        self.assert_object("/public/form", BODY)
+
+    def test_a_refusal_arrives_before_the_body_and_keeps_the_old_object(self):
+        def assert_refused(status, code, key=self.object_key, body=BODY, headers=None, s3=self.s3, **query):
+            """Sends only the head of a PUT."""
+            with self.subTest(code), s3.begin("PUT", key, body, headers, **query) as connection:
                 self.assert_s3_error(connection.answer(), status, code)
 
-        # Each refusal arrives before the body is sent, and leaves the old object in place.
         self.ok(self.s3.put(self.object_key, b"old"))
-        with self.expecting_deposits():
-            refused(403, "AccessDenied", s3=endpoint_of(self.follower, account=READER))
-            refused(404, "NoSuchBucket", "/missing/k")
-            refused(404, "NoSuchUpload", uploadId="0" * 32, partNumber=1)
-            refused(400, "EntityTooLarge", body=bytes(MAX_VALUE + 1))
-            refused(412, "PreconditionFailed", fields={"If-None-Match": "*"})
-            refused(412, "PreconditionFailed", fields={"If-Match": etag(b"other")})
-            refused(404, "NoSuchKey", self.bucket + "/absent", fields={"If-Match": etag(b"old")})
+
+        with self.expecting_deposits(adopted=0, discarded=0):
+            assert_refused(403, "AccessDenied", s3=endpoint_of(self.follower, account=READER))
+            assert_refused(404, "NoSuchBucket", key="/missing/k")
+            assert_refused(404, "NoSuchUpload", uploadId="0" * 32, partNumber=1)
+            assert_refused(400, "EntityTooLarge", body=bytes(MAX_VALUE + 1))
+            assert_refused(412, "PreconditionFailed", headers={"If-None-Match": "*"})
+            assert_refused(412, "PreconditionFailed", headers={"If-Match": etag(b"other")})
+            assert_refused(404, "NoSuchKey", key=self.bucket + "/absent", headers={"If-Match": etag(b"old")})
             self.set_quota(1000)
-            refused(403, "QuotaExceeded")
+            assert_refused(403, "QuotaExceeded")
+
         self.assert_object(self.object_key, b"old")
 
-    def test_refusals_after_the_body(self):
-        def refused(status, code, meanwhile, fields=None, **query):
-            with self.subTest(code), self.expecting_deposits(discarded=1):
-                connection = self.put_all_but_last_byte(self.object_key, BODY, fields, **query)
-                meanwhile()
-                self.assert_s3_error(self.finish(connection), status, code)
-
-        upload = self.begin_multipart(self.object_key)
+    def test_a_change_during_the_body_discards_the_deposit(self):
+        key = self.object_key
+        upload = self.begin_multipart(key)
         deny = policy(statement("s3:PutObject", f"arn:aws:s3:::{self.bucket[1:]}/*", "Deny", Principal="*"))
 
-        # Each upload is refused because of a change that is made while its body is being sent.
-        refused(412, "PreconditionFailed", lambda: self.s3.put(self.object_key, b"first"),
-                {"If-None-Match": "*"})
-        refused(404, "NoSuchUpload", lambda: self.s3.delete(self.object_key, uploadId=upload),
-                uploadId=upload, partNumber=1)
-        refused(403, "AccessDenied", lambda: self.s3.put(self.bucket, deny.encode(), policy=""))
-        self.expect(self.s3.delete(self.bucket, policy=""), 204)
-        refused(403, "QuotaExceeded", lambda: self.set_quota(1000))
-        self.assert_object(self.object_key, b"first")
+        with self.subTest("another client creates the object"), self.expecting_deposits(discarded=1):
+            connection = self.put_all_but_last_byte(key, BODY, {"If-None-Match": "*"})
+            self.ok(self.s3.put(key, b"first"))
+            self.assert_s3_error(self.finish(connection), 412, "PreconditionFailed")
 
-    def test_bad_bodies(self):
-        """They leave nothing behind, and the next upload is deposited too."""
+        with self.subTest("the multipart upload is aborted"), self.expecting_deposits(discarded=1):
+            connection = self.put_all_but_last_byte(key, BODY, uploadId=upload, partNumber=1)
+            self.expect(self.s3.delete(key, uploadId=upload), 204)
+            self.assert_s3_error(self.finish(connection), 404, "NoSuchUpload")
+
+        with self.subTest("a policy denies uploads"), self.expecting_deposits(discarded=1):
+            connection = self.put_all_but_last_byte(key, BODY)
+            self.expect(self.s3.put(self.bucket, deny.encode(), policy=""), 204)
+            self.assert_s3_error(self.finish(connection), 403, "AccessDenied")
+        self.expect(self.s3.delete(self.bucket, policy=""), 204)
+
+        with self.subTest("the bucket gets a small quota"), self.expecting_deposits(discarded=1):
+            connection = self.put_all_but_last_byte(key, BODY)
+            self.set_quota(1000)
+            self.assert_s3_error(self.finish(connection), 403, "QuotaExceeded")
+
+        self.assert_object(key, b"first")
+
+    def test_a_bad_body_leaves_nothing_and_the_next_upload_is_deposited(self):
+        key = self.object_key
         body = PART[:MIB]
+
         with self.expecting_deposits(adopted=1):
             # A wrong digest, checksum or signature leaves no temporary file.
-            for fields, code in digests(b"other"):
-                self.assert_s3_error(self.s3.put(self.object_key, body, fields), 400, code)
-            self.assert_s3_error(self.s3.put(self.object_key, *with_trailer(body, crc32(b"other"))), 400, "BadDigest")
-            self.assert_s3_error(put_in_signed_chunks(Session.of(self.s3), self.object_key, body, "another secret"),
-                                 403, "SignatureDoesNotMatch")
+            for headers, code in digests(b"other"):
+                self.assert_s3_error(self.s3.put(key, body, headers), 400, code)
+            response = self.s3.put(key, *with_trailer(body, crc32(b"other")))
+            self.assert_s3_error(response, 400, "BadDigest")
+            response = put_in_signed_chunks(Session.of(self.s3), key, body, "another secret")
+            self.assert_s3_error(response, 403, "SignatureDoesNotMatch")
             self.await_no_temporary_files()
 
             # Neither does an abandoned upload.
-            with self.put_all_but_last_byte(self.object_key, body):
+            with self.put_all_but_last_byte(key, body):
                 wait_for("the upload has begun", lambda: len(temporary_files(self.cluster.volumes)) >= 3)
             self.await_no_temporary_files()
 
             self.ok(self.s3.put(self.bucket + "/next", BODY))
-        self.assertIsNone(self.cluster.record(self.object_key))
-        self.assertEqual(files_of(self.cluster, self.object_key), [])
+
+        self.assertIsNone(self.cluster.record(key))
+        self.assertEqual(files_of(self.cluster, key), [])
 
     def upload_across_expiry(self, seconds):
-        """Returns the statuses of uploads whose signature, session or retention expires during the body."""
+        """Returns the statuses of four uploads whose URL, session, signature or retention expires after
+        `seconds`, which is between the head and the body."""
         end = int(time.time()) + seconds
         # A session's token has its format (1), the time at which it ends, and its parent's access key.
         session = forge(self.s3.port, ROOT[1], f"1 {end} root\n")
+        # A signature's date may be 900 seconds old, so this client's signature expires at `end` too.
+        late_client = S3(self.s3.port, ROOT, skew=seconds - 900)
         lock = {MODE: "GOVERNANCE", UNTIL: time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(end))}
         connections = [self.s3.begin("PUT", "/locked/url", BODY, expires=seconds),
                        session.begin("PUT", "/locked/session", BODY),
-                       # A signature's date may be 900 seconds old, so this one expires at `end` too.
-                       S3(self.s3.port, ROOT, skew=seconds - 900).begin("PUT", "/locked/date", BODY),
+                       late_client.begin("PUT", "/locked/date", BODY),
                        self.s3.begin("PUT", "/locked/retention", BODY, lock)]
+
         wait_for("all of them have expired", lambda: time.time() > end + 2)
         self.assert_s3_error(session.put("/locked/session", BODY), 400, "ExpiredToken")
-        return [self.enterContext(connection).send(BODY).answer().status for connection in connections]
+
+        statuses = []
+        for connection in connections:
+            self.addCleanup(connection.close)
+            connection.send(BODY)
+            statuses.append(connection.answer().status)
+        return statuses
 
     @no_stalls
-    def test_expiry_during_the_upload(self):
+    def test_an_expiry_during_the_body_does_not_fail_the_deposit(self):
         self.patiently(lambda: self.s3.put("/locked", None, WITH_LOCK), 200)
+        uploads = 4
+
         for seconds in 2, 10, 30:  # On a slow machine, they may expire before they have arrived.
             before = count(self.cluster.volumes, "adopted")
             statuses = self.upload_across_expiry(seconds)
-            if statuses == [200] * 4:
+            if statuses == [200] * uploads:
                 break
-        self.assertEqual(statuses, [200] * 4)
-        self.assertEqual(count(self.cluster.volumes, "adopted") - before, 4 * 3)  # Each has three replicas.
 
-    def test_receipts_that_no_follower_sent(self):
-        def send(receipt, signed=True, method="PUT"):
-            """Sends the leader a receipt as a follower would, with "S3-" before each header of the client."""
-            path, headers = "/admin/deposited" + self.object_key, {"Larder-Receipt": receipt}
-            if signed:
-                headers.update(SECRET.sign(method, self.leader.address, path, headers))
-            wrapped = self.s3.request_head(method, self.object_key, BODY).decode().split("\r\n")[1:-2]
-            lines = [f"{method} {path} HTTP/1.1", "Host: " + self.leader.address, "Content-Length: 0",
-                     *map(": ".join, headers.items()), *("S3-" + line for line in wrapped), "", ""]
-            with Raw(self.leader.port, 60) as connection:
-                return connection.send("\r\n".join(lines).encode()).answer()
+        self.assertEqual(statuses, [200] * uploads)
+        self.assertEqual(count(self.cluster.volumes, "adopted") - before, uploads * self.cluster.replicas)
 
+    def send_receipt(self, receipt, signed=True, method="PUT"):
+        """Sends the leader a receipt as a follower would, with "S3-" before each header of the client."""
+        path = "/admin/deposited" + self.object_key
+        headers = {"Larder-Receipt": receipt}
+        if signed:
+            headers.update(SECRET.sign(method, self.leader.address, path, headers))
+        client_head = self.s3.request_head(method, self.object_key, BODY).decode()
+        _request_line, *client_headers = client_head.removesuffix("\r\n\r\n").split("\r\n")
+
+        lines = [f"{method} {path} HTTP/1.1", "Host: " + self.leader.address, "Content-Length: 0"]
+        lines += [f"{name}: {value}" for name, value in headers.items()]
+        lines += ["S3-" + line for line in client_headers]
+        with Raw(self.leader.port, timeout=60) as connection:
+            connection.send("\r\n".join(lines).encode() + b"\r\n\r\n")
+            return connection.answer()
+
+    def test_a_receipt_that_no_follower_sent_is_refused(self):
         self.ok(self.s3.put(self.object_key, b"old"))
         # This receipt is well-formed, but no volume server has a deposit with its ID.
         unknown = json.dumps({"id": "0" * 32, "age_ms": 0, "length": len(BODY),
                               "locations": self.cluster.record(self.object_key)["volumes"]})
 
-        # Unsigned, malformed, misused and unknown receipts are refused, and the object is unchanged.
-        self.assertNotIn("x-amz-request-id", self.expect(send(unknown, signed=False), 401, 403, 404).headers)
-        self.assertIn("malformed", text(self.expect(send("{}"), 400), "Message"))
-        self.assertIn("only an upload", text(self.expect(send(unknown, method="DELETE"), 400), "Message"))
-        self.assertIn("HTTP 404", text(self.expect(send(unknown), 503), "Message"))
+        unsigned = self.expect(self.send_receipt(unknown, signed=False), 401, 403, 404)
+        self.assertNotIn("x-amz-request-id", unsigned.headers)  # It has not reached the S3 endpoint.
+
+        malformed = self.expect(self.send_receipt("{}"), 400)
+        self.assertIn("malformed", text(malformed, "Message"))
+
+        for_a_delete = self.expect(self.send_receipt(unknown, method="DELETE"), 400)
+        self.assertIn("only an upload", text(for_a_delete, "Message"))
+
+        without_a_deposit = self.expect(self.send_receipt(unknown), 503)
+        self.assertIn("HTTP 404", text(without_a_deposit, "Message"))
+
         self.assert_object(self.object_key, b"old")
 
 
@@ -312,29 +388,35 @@ class Versions(DepositTest):
         wait_for("the new master is ready", lambda: fetch("GET", master.url + "/admin/ready").status == 200)
         self.s3 = endpoint_of(master)
 
-    def test_events_locks_and_a_rebuild(self):
+    def test_a_deposited_version_causes_an_event_and_keeps_its_lock_after_a_rebuild(self):
         receiver = Receiver(self)
         self.use(self.new_masters(master_options=["--webhooks", targets_file(app=receiver)]))
         self.await_deposits()
         self.patiently(lambda: self.s3.put("/locked", None, WITH_LOCK), 200)
         self.ok(self.s3.put("/locked", document(rule("app")), notification=""))
-        fields, versions, events = {**FIELDS, MODE: "COMPLIANCE", UNTIL: EARLY, HOLD: "ON"}, {}, []
+        headers = {**FIELDS, MODE: "COMPLIANCE", UNTIL: EARLY, HOLD: "ON"}
+        versions = {}
+        expected_events = []
 
         # The second version's tags are too large for a file's attributes.
         for body, tags in (BODY, ["small"]), (PART[:MIB + 1], ["v" * 256] * 10):
             framed, framing = with_trailer(body, crc32(body))
             tagging = "&".join(f"{number:0128}={value}" for number, value in enumerate(tags))
             with self.expecting_deposits(adopted=1):
-                response = self.s3.put("/locked/k", framed, {**fields, **framing, "x-amz-tagging": tagging})
+                response = self.s3.put("/locked/k", framed, {**headers, **framing, "x-amz-tagging": tagging})
+
             version = self.ok(response).headers["x-amz-version-id"]
-            description = versions[version] = self.describe(version)
-            self.assertEqual(description,
-                             {**description, **fields, "md5": md5(body), "tags": tags, CRC: crc32(body)})
-            events.append(("ObjectCreated:Put", version, len(body), md5(body)))
+            versions[version] = self.describe(version)
+            expected = {**headers, "md5": md5(body), "tags": tags, CRC: crc32(body)}
+            for name, value in expected.items():
+                self.assertEqual(versions[version][name], value, name)
+            expected_events.append({"name": "ObjectCreated:Put", "version": version,
+                                    "size": len(body), "etag": md5(body)})
 
         # Each deposit causes one event.
-        self.assertEqual([(event.name, event.version, event.object["size"], event.object["eTag"])
-                          for event in receiver.wait(2)], events)
+        events = [{"name": event.name, "version": event.version,
+                   "size": event.object["size"], "etag": event.object["eTag"]} for event in receiver.wait(2)]
+        self.assertEqual(events, expected_events)
 
         # A rebuild recovers the metadata and the locks of both versions.
         self.verify()

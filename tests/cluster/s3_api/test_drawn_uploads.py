@@ -20,12 +20,21 @@ from waiting import wait_for
 #   subset      The completion names only some of the parts.
 #   late        A part is still arriving when the upload ends.
 #   broken off  A client disconnects before the last byte of a part.
-ODDITIES = "gap", "unequal", "twice", "subset", "late", "broken off", "abort", "none"
+COMBINABLE_ODDITIES = "gap", "unequal", "twice", "subset", "late", "broken off"
+ODDITIES = *COMBINABLE_ODDITIES, "abort", "none"
+
+
+def draw_content(rng, size=SIZE):
+    return content(variant=rng.randrange(MIB), size=size)
 
 
 def draw_parts(rng, oddities):
     """Returns pairs of a number and its bytes, in the order in which they are sent."""
-    numbers = sorted(rng.sample(range(1, 5), 3)) if "gap" in oddities else [1, 2, 3]
+    numbers = [1, 2, 3]
+    if "gap" in oddities:
+        numbers = sorted(rng.sample([1, 2, 3, 4], 3))
+
+    # SIZE is S3's minimum for every part except the last.
     sizes = [SIZE, SIZE, rng.choice((9, MIB, MIB + 1, 2 * MIB, SIZE))]
     if "unequal" in oddities:
         sizes[rng.randrange(3)] = SIZE + rng.choice((1, 4096, MIB))
@@ -34,11 +43,11 @@ def draw_parts(rng, oddities):
     if "twice" in oddities:
         plan.append(rng.choice(plan))
     rng.shuffle(plan)
-    return [(number, content(rng.randrange(MIB), size)) for number, size in plan]
+    return [(number, draw_content(rng, size)) for number, size in plan]
 
 
 class DrawnUploads(S3Test):
-    def send(self, key, upload, parts, threads):
+    def send_parts(self, key, upload, parts, threads):
         """Returns the parts that the store has kept, in order."""
         def put(part):
             number, data = part
@@ -48,16 +57,20 @@ class DrawnUploads(S3Test):
             for response in pool.map(put, parts):
                 self.ok(response)
 
-        kept = texts(self.ok(self.s3.get(key, uploadId=upload)), "Part/ETag")
-        self.assertEqual(len(kept), len(dict(parts)))
-        return sorted((number, data) for number, data in parts if etag(data) in kept)
+        listing = self.ok(self.s3.get(key, uploadId=upload))
+        kept_etags = texts(listing, "Part/ETag")
+        distinct_numbers = {number for number, _ in parts}
+        self.assertEqual(len(kept_etags), len(distinct_numbers))
+        return sorted((number, data) for number, data in parts if etag(data) in kept_etags)
 
     def run_upload(self, key, rng, oddities):
         """Returns the object's bytes, or None after an abort."""
-        upload, stray = self.begin_multipart(key), content(rng.randrange(MIB))
+        upload = self.begin_multipart(key)
+        stray = draw_content(rng)  # These bytes must never become part of the object.
         if "broken off" in oddities:
-            self.put_all_but_last_byte(key, stray, uploadId=upload, partNumber=rng.randint(1, 4)).close()
-        parts = self.send(key, upload, draw_parts(rng, oddities), threads=rng.choice((1, 4)))
+            broken = self.put_all_but_last_byte(key, stray, uploadId=upload, partNumber=rng.randint(1, 4))
+            broken.close()
+        parts = self.send_parts(key, upload, draw_parts(rng, oddities), threads=rng.choice((1, 4)))
         if "subset" in oddities:
             parts = sorted(rng.sample(parts, rng.randint(1, 2)))
         if "late" in oddities:
@@ -65,12 +78,15 @@ class DrawnUploads(S3Test):
 
         if "abort" in oddities:
             self.expect(self.s3.delete(key, uploadId=upload), 204)
+            expected = None
         else:
             self.ok(self.s3.post(key, parts_document(parts), uploadId=upload))
+            expected = b"".join(data for _, data in parts)
 
         if "late" in oddities:
-            self.expect(late.send(stray[-1:]).answer(), 200, 404)
-        return None if "abort" in oddities else b"".join(data for _, data in parts)
+            late.send(stray[-1:])
+            self.expect(late.answer(), 200, 404)
+        return expected
 
     def test_the_volume_places_parts_on_ext4(self):
         """Otherwise, the drawn uploads would test only ordinary files."""
@@ -78,12 +94,16 @@ class DrawnUploads(S3Test):
         self.begin_multipart(self.bucket + "/open", [content(1)])
         self.assertEqual(bool(uploads_on(volume)), is_on_ext4(volume))
 
-    def test_uploads(self):
+    def test_every_drawn_upload_gives_the_right_object_and_leaves_no_file(self):
         rng = random.Random(seed(1))
         cluster = self.start_s3_store(volumes=1, replicas=1, volume_options=ON_ANY_EXT4)
-        for number in range(int(os.environ.get("CLUSTER_ROUNDS") or len(ODDITIES))):
+        rounds = int(os.environ.get("CLUSTER_ROUNDS") or len(ODDITIES))
+
+        for number in range(rounds):
             key = f"{self.bucket}/{number}"
-            oddities = {ODDITIES[number % len(ODDITIES)], *rng.sample(ODDITIES[:-2], rng.randint(0, 2))}
+            main_oddity = ODDITIES[number % len(ODDITIES)]
+            further_oddities = rng.sample(COMBINABLE_ODDITIES, rng.randint(0, 2))
+            oddities = {main_oddity, *further_oddities}
             print(key, sorted(oddities))
             expected = self.run_upload(key, rng, oddities)
 

@@ -37,8 +37,11 @@ class LocalReads(S3Test, MastersTest):
         cluster.master.argv += ["--advertise", cluster.master.address]
         return cluster
 
-    def start(self, cluster, local_address=None):
-        """Starts the cluster, and stores `object_key`. The masters reach `local` at `local_address`."""
+    def start_and_store_object(self, cluster, local_address=None):
+        """Starts the cluster, and stores BODY as `object_key`.
+
+        The first volume becomes `self.local`, which the masters reach at `local_address` if that is given.
+        The others become `self.remote`. `self.s3` is a client of the last master."""
         self.cluster = cluster
         self.local, *self.remote = cluster.volumes
         for number, volume in enumerate(self.remote, 2):
@@ -66,40 +69,46 @@ class LocalReads(S3Test, MastersTest):
         wait_for(f"all reads go to {volume.name}", lambda: self.reads_only_from(volume), every=0.2)
 
     def test_a_follower(self):
-        self.start(self.new_masters(masters=2, start=False))
+        self.start_and_store_object(self.new_masters(masters=2, start=False))
         self.await_preference_for(self.local)
 
         # Native reads are not affected, because the client may be on any machine.
-        follower, targets = self.cluster.masters[1], set()
+        follower = self.cluster.masters[1]
+        targets = set()
 
         def has_redirected_to_all():
             redirect = self.cluster.get_at(follower, self.object_key, follow=False)
             targets.add(self.cluster.volume_of(redirect.headers["location"]))
-            return len(targets) == 3
+            return len(targets) == len(self.cluster.volumes)
 
         wait_for("native reads are redirected to every replica", has_redirected_to_all, every=0.01)
 
+    def restart_on_host(self, volume, host):
+        volume.stop()
+        move_to_host(volume, host)
+        volume.argv += ["--master", self.cluster.master.address]
+        volume.start()
+
     def test_the_preference_follows_a_change_of_address(self):
-        self.start(self.new_single_master())
+        self.start_and_store_object(self.new_single_master())
         self.await_preference_for(self.local)
 
         # The local volume moves to another machine, and a remote volume takes its place.
-        for volume, host in (self.local, "127.0.0.4"), (self.remote[0], "127.0.0.1"):
-            volume.stop()
-            move_to_host(volume, host)
-            volume.argv += ["--master", self.cluster.master.address]
-            volume.start()
+        self.restart_on_host(self.local, "127.0.0.4")
+        self.restart_on_host(self.remote[0], "127.0.0.1")
+
         self.await_preference_for(self.remote[0])
 
     @real_timeouts
-    def test_a_frozen_or_missing_replica(self):
-        self.start(self.new_single_master())
+    def test_another_volume_serves_a_read_if_the_local_replica_is_frozen_or_missing(self):
+        self.start_and_store_object(self.new_single_master())
         self.cluster.settle()
         self.await_preference_for(self.local)
 
         # Another volume serves the read while the local volume is frozen.
         self.local.pause()
-        self.assertEqual(self.patiently(lambda: self.s3.get(self.object_key), 200).body, BODY)
+        response = self.patiently(lambda: self.s3.get(self.object_key), 200)
+        self.assertEqual(response.body, BODY)
         self.local.resume()
         self.await_preference_for(self.local)
 
@@ -107,34 +116,39 @@ class LocalReads(S3Test, MastersTest):
         os.unlink(self.local.dir + file_path(self.object_key))
         self.assert_object(self.object_key, BODY)
 
-    def begin_downloads(self, key, size):
-        """Leaves eight downloads open, after reading `size` bytes of each."""
+    def begin_eight_downloads(self, key, bytes_read):
+        """Leaves the downloads open after reading the beginning of each, and returns their connections."""
         downloads = [self.enterContext(self.s3.begin("GET", key)) for _ in range(8)]
         for download in downloads:
             with download.sock.makefile("rb") as stream:
-                self.assertEqual(len(stream.read(size)), size)
+                beginning = stream.read(bytes_read)
+            self.assertEqual(len(beginning), bytes_read)
         return downloads
 
     def test_slow_clients_do_not_make_a_volume_busy(self):
-        self.start(self.new_single_master())
+        self.start_and_store_object(self.new_single_master())
         self.ok(self.s3.put(self.bucket + "/large", PART * 3))
-        self.begin_downloads(self.bucket + "/large", 1000)
+
+        self.begin_eight_downloads(self.bucket + "/large", bytes_read=1000)
+
         self.await_preference_for(self.local)
 
     @no_stalls
     def test_a_busy_local_volume_is_avoided(self):
-        cluster, downloads = self.new_single_master(), []
+        cluster = self.new_single_master()
         # The relay stalls each connection to the local volume after 1 MiB, until release().
         relay = self.enterContext(StallingRelay(cluster.volumes[0].port, limit=MIB))
-        self.start(cluster, relay.address)
+        self.start_and_store_object(cluster, local_address=relay.address)
         self.ok(self.s3.put(self.bucket + "/large", PART[:2 * MIB]))
 
         # Downloads pile up at the local volume until the master turns to another volume.
+        downloads = []
         before = reads_at(self.remote)
         while reads_at(self.remote) == before:
             self.assertLess(len(downloads), 40, "all reads wait for the local volume")
-            downloads += self.begin_downloads(self.bucket + "/large", MIB // 2)
+            downloads += self.begin_eight_downloads(self.bucket + "/large", bytes_read=MIB // 2)
 
+        # The master prefers the local volume again when it is no longer busy.
         relay.release()
         for download in downloads:
             download.close()
@@ -145,11 +159,12 @@ class LocalReads(S3Test, MastersTest):
         # Without --advertise, the master does not know its machine, so even `self.local` is not local to it.
         cluster = self.new_cluster(**with_endpoint(subvolumes=1, start=False))
         relay = self.enterContext(StallingRelay(cluster.volumes[0].port, limit=MIB))
-        self.start(cluster, relay.address)
-        key, body = self.bucket + "/large", PART[:2 * MIB]
-        self.ok(self.s3.put(key, body))
+        self.start_and_store_object(cluster, local_address=relay.address)
+        key = self.bucket + "/large"
+        self.ok(self.s3.put(key, PART[:2 * MIB]))
 
         def stalls_at_the_relay():
+            """Begins a download, and leaves it open if the master has chosen the volume behind the relay."""
             before = reads_at([self.local])
             download = self.enterContext(self.s3.begin("GET", key))
             with download.sock.makefile("rb") as stream:
