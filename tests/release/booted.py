@@ -29,7 +29,9 @@ class Container(Host):
     """A machine that has the package in /root. `flags` are further options of `podman run`."""
 
     def __init__(self, test, flags):
-        self.test, self.env, self.exec_flags = test, None, []
+        self.test = test
+        self.env = None
+        self.exec_flags = []
         self.name = f"larder-booted-{os.getpid()}-{next(NUMBERS)}"
         test.addCleanup(self.destroy)
         test.addCleanup(test.show, f"podman exec {self.name} journalctl -n 60 -u 'larder-*'")
@@ -80,6 +82,7 @@ class BootedTest(ContainerTest):
                 -t {IMAGE} .""")
 
     def copy_again(self, host, unit):
+        """Checks that a copy's unit is enabled and active, and starts its service without waiting."""
         host.run("systemctl", "is-enabled", unit)
         host.run("systemctl", "is-active", unit)
         host.run("systemctl", "start", "--no-block", unit.replace(".timer", ".service"))

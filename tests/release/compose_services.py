@@ -27,6 +27,10 @@ class Service:
     stays_closed: bool = False  # If the owner closes that key's bucket, the second start does not reopen it.
     port: int = 9000
 
+    @property
+    def url(self):
+        return f"http://localhost:{self.port}"
+
 
 SERVICES = {
     # --- Health checks ---
@@ -51,13 +55,14 @@ SERVICES = {
 
     # --- Volumes, users and variables ---
     "volume_in_a_variable": Service(KEY + " -e MINIO_VOLUMES=/mnt/objects -v ./data:/mnt/objects",
-                                    "server --address :9000 --console-address :9001", check="mc ready local"),
-    "former_variables": Service(OLD_KEY + " -v ./data:/data", "server --compat /data"),
+                                    command="server --address :9000 --console-address :9001",
+                                    check="mc ready local"),
+    "former_variables": Service(OLD_KEY + " -v ./data:/data", command="server --compat /data"),
     "configuration_volume": Service(OLD_KEY + " -v ./data:/data -v ./config:/root/.minio",
-                                    "minio -C /root/.minio/ server /data", host="mkdir config"),
+                                    command="minio -C /root/.minio/ server /data", host="mkdir config"),
     "no_certificate_yet": Service(KEY + " -v named:/data -v ./certs:/certs:ro",
-                                  SERVER + " --certs-dir /certs", host="mkdir -m 700 certs"),
-    "directory_without_a_volume": Service(KEY, "server /objects --address :9100", port=9100,
+                                  command=SERVER + " --certs-dir /certs", host="mkdir -m 700 certs"),
+    "directory_without_a_volume": Service(KEY, command="server /objects --address :9100", port=9100,
                                           check="curl -f localhost:9100/minio/health/live"),
     "user_of_the_host": Service(KEY + " --user 1000:1000 -v ./data:/data", host="chown 1000:1000 data",
                                 inside=f"{ALIAS} && mc mb s3/builds", buckets="builds", once=True),
@@ -68,15 +73,16 @@ SERVICES = {
         host="mkdir secrets; umask 077; echo app >secrets/user; echo change-me >secrets/password"),
     "file_of_variables": Service(
         "-v ./data:/mnt/disk -v ./env:/etc/minio.env -e MINIO_CONFIG_ENV_FILE=/etc/minio.env",
-        "server --console-address :9090",
+        command="server --console-address :9090",
         host="printf '%s\\n' MINIO_ROOT_USER=app 'MINIO_ROOT_PASSWORD=\"change-me\"' "
              "MINIO_VOLUMES=/mnt/disk >env"),
     "read_only_variables_of_user_900": Service(
         "-v ./data:/data -v ./env:/etc/minio.env:ro -e MINIO_CONFIG_ENV_FILE=/etc/minio.env",
         host="printf '%s\\n' MINIO_ROOT_USER=app MINIO_ROOT_PASSWORD=change-me >env; chown 900 env"),
-    "no_command": Service(KEY + " -e MINIO_DEFAULT_BUCKETS=one,two -v ./data:/bitnami/minio/data", "",
+    "no_command": Service(KEY + " -e MINIO_DEFAULT_BUCKETS=one,two -v ./data:/bitnami/minio/data",
+                          command="",
                           inside="test -e /bitnami/minio/data/members.json", buckets="one two"),
-    "default_bucket_with_a_permission": Service(KEY + " -e MINIO_DEFAULT_BUCKETS=one:public,two", "",
+    "default_bucket_with_a_permission": Service(KEY + " -e MINIO_DEFAULT_BUCKETS=one:public,two", command="",
                                                 buckets="one two", public="one/a", stays_closed=True),
     "password_with_spaces": Service(
         "-e MINIO_ROOT_USER=owner -e 'MINIO_ROOT_PASSWORD=open  sesame 100%' -v named:/data",
@@ -141,7 +147,7 @@ SERVICES = {
         stays_closed=True,
         init=f"until {ALIAS}; do sleep 1; done; mc mb s3/lake; mc anonymous set public s3/lake"),
     "init_that_starts_afresh": Service(
-        OLD_KEY + " -v ./data:/minio_data", "server /minio_data", buckets="parts", once=True,
+        OLD_KEY + " -v ./data:/minio_data", command="server /minio_data", buckets="parts", once=True,
         init=f"{ALIAS}; mc rm -r --force s3/parts || true; mc mb --quiet s3/parts"),
     "init_with_versions_and_expiry": Service(
         init=f"{ALIAS}; mc ready s3; mc ls s3/archive || mc mb s3/archive; mc version enable s3/archive; "

@@ -31,8 +31,11 @@ RUN rm -f /etc/apt/apt.conf.d/docker-clean
 RUN apt-get update && apt-get install -y --download-only /new/larder_*.deb
 CMD ["/lib/systemd/systemd"]
 """
+# This signs a request with the access key "app", whose secret key is in the file `secret`.
 S3 = ("curl -fsS --aws-sigv4 aws:amz:us-east-1:s3 -H x-amz-content-sha256:UNSIGNED-PAYLOAD"
       " -u app:$(cat secret)")
+RELEASE_0_1_0 = "86706ca"  # This is a commit of that release.
+# dpkg asks about an edited server.conf. The empty line accepts the default, which keeps the file.
 UPGRADE = "echo | timeout 300 apt install -y /new/larder_*.deb"
 
 
@@ -52,7 +55,7 @@ class AptUpgradeTest(ContainerTest):
         """Boots a container in which an earlier package, of version 0.1.0, is installed. The current package
         is in /new."""
         (self.dir / "Containerfile").write_text(CONTAINERFILE)
-        self.shell(package_script("86706ca", "old"))
+        self.shell(package_script(RELEASE_0_1_0, folder="old"))
         self.shell(f"""
             build_package "$PWD/new"
             base=$(base_image {DEBIAN['VERSION_CODENAME']} {DEBIAN['VERSION_ID']}-slim)
@@ -76,67 +79,112 @@ class AptUpgradeTest(ContainerTest):
     def test_the_store_runs_the_new_release_and_keeps_everything(self):
         self.boot()
         self.inside("""
+            # Start the earlier release.
             echo for-this-test | install -m 640 -g larder /dev/stdin /etc/larder/password
             printf '%s\\n' 'root-user = owner' 'root-password-file = /etc/larder/password' \\
                 'buckets = photos' >>/etc/larder/server.conf
             timeout 300 systemctl enable --now larder-server
+
+            # Store an access key, a large object, and two versions of a small object.
             larder key add app | awk '/Secret key:/ {print $3}' >secret
             larder bucket photos --versioning on
-            head -c 5M /dev/urandom >large; echo first >first; echo second >second
-            larder put photos/large large; larder put photos/small first; larder put photos/small second""")
+            head -c 5M /dev/urandom >large
+            echo first >first
+            echo second >second
+            larder put photos/large large
+            larder put photos/small first
+            larder put photos/small second""")
         self.assertEqual(self.served_version(), "0.1.0")
         listing = "larder ls --versions --json photos/"
         before = self.inside(listing)
 
-        # dpkg asks about the edited server.conf. The empty line accepts the default, which keeps it.
         self.assertIn("1 upgraded", self.inside(UPGRADE))
 
-        self.assertEqual(self.inside("dpkg-query -W -f '${Version}\n' larder"),
-                         self.shell('"$ROOT/tools/package/version.sh" --package'))
+        # The new release is installed and running.
+        installed = self.inside("dpkg-query -W -f '${Version}\n' larder")
+        self.assertEqual(installed, self.shell('"$ROOT/tools/package/version.sh" --package'))
         self.assertEqual(self.served_version(), self.shell('"$ROOT/tools/package/version.sh"').strip())
         self.assertRegex(self.inside("larder status"), "^ready\n")
+
         self.assertEqual(self.inside(listing), before)
         self.inside(f"""
-            systemctl is-enabled larder-server; grep -x 'buckets = photos' /etc/larder/server.conf
+            # The service and its configuration are unchanged.
+            systemctl is-enabled larder-server
+            grep -x 'buckets = photos' /etc/larder/server.conf
+
+            # The access key still reads and writes.
             {S3} localhost:9000/photos/large | cmp large
             {S3} localhost:9000/photos/small | cmp second
-            {S3} localhost:9000/photos/new -T first; larder get photos/new | cmp first
-            larder undo photos/small; larder get photos/small | cmp first
+            {S3} localhost:9000/photos/new -T first
+            larder get photos/new | cmp first
+
+            # The earlier version of the small object can be restored.
+            larder undo photos/small
+            larder get photos/small | cmp first
             larder verify --deep""")
         self.assertIn("AccessDenied", self.inside("curl -s localhost:9000/photos/new"))
+
         self.check_routine_jobs()
         self.check_secrets()
 
     def check_secrets(self):
-        """The unit's sandbox must allow the move and the replacement."""
-        self.assertEqual(self.inside("""
+        """The unit's sandbox must allow the secrets to be replaced, and to be moved off the disks."""
+        secrets_on_disks = self.inside("""
             echo "larder-new-ca:$(cat /proc/sys/kernel/random/uuid)" |
                 install -m 640 -g larder /dev/stdin /etc/larder/secret
             printf '%s\\n' 'secret = /etc/larder/secret' 'secrets-dir = /var/lib/larder/secrets' \\
                 >>/etc/larder/server.conf
-            systemctl restart larder-server; larder key rotate-all new-keys >/dev/null
-            find /srv/[ab]/security* -type f"""), "")
+            systemctl restart larder-server
+            larder key rotate-all new-keys >/dev/null
+            find /srv/[ab]/security* -type f""")
+        self.assertEqual(secrets_on_disks, "")
+
+        # The old secret key is refused, and the new one works.
         self.assertIn("403", self.inside(f"! {S3} localhost:9000/photos/large 2>&1"))
-        self.inside(f"sed -n 's/^app //p' new-keys >secret; {S3} localhost:9000/photos/large | cmp large")
+        self.inside(f"""
+            sed -n 's/^app //p' new-keys >secret
+            {S3} localhost:9000/photos/large | cmp large""")
 
     def check_routine_jobs(self):
         """The other tests of these commands have only a stand-in for systemd."""
-        self.assertIn("ReadWritePaths=-/data", self.inside("! larder disk add /data/larder 2>&1"))
+        # The unit's sandbox does not include /data, and the refusal says how to change that.
+        refusal = self.inside("! larder disk add /data/larder 2>&1")
+        self.assertIn("ReadWritePaths=-/data", refusal)
+
         # The second disk would get port 3002, so the job must fail and undo its change.
         self.inside("echo 'console = 3002' >>/etc/larder/server.conf")
-        self.assertRegex(self.inside("! larder disk add --allow-shared /srv/a 2>&1"),
-                         r"(?s)would use port 3002.*was undone")
-        self.assertRegex(self.inside("""
-            systemctl is-active larder-server; sed -i /^console/d /etc/larder/server.conf
+        refusal = self.inside("! larder disk add --allow-shared /srv/a 2>&1")
+        self.assertRegex(refusal, r"(?s)would use port 3002.*was undone")
+
+        output = self.inside("""
+            # The service has survived that failure. Free the port again.
+            systemctl is-active larder-server
+            sed -i /^console/d /etc/larder/server.conf
             systemctl restart larder-server
-            larder disk add --allow-shared /srv/a /srv/b; larder repair --wait
-            mv /srv/a /srv/old; larder disk replace --allow-shared /srv/a; larder recover /srv/old
+
+            # Add two disks.
+            larder disk add --allow-shared /srv/a /srv/b
+            larder repair --wait
+
+            # Replace one of them, and recover what the old disk has.
+            mv /srv/a /srv/old
+            larder disk replace --allow-shared /srv/a
+            larder recover /srv/old
+
+            # Remove the original disk.
             larder disk remove --replicas 2 /var/lib/larder/store
-            systemctl stop larder-server; rm -r /srv/a; systemctl start larder-server && exit 1
+
+            # The service must not start without /srv/a, until that disk has been replaced.
+            systemctl stop larder-server
+            rm -r /srv/a
+            systemctl start larder-server && exit 1
             larder disk replace --allow-shared --allow-loss /srv/a
+
+            # The number of replicas is in the configuration, and the objects are intact.
             larder config | grep '^replicas .*server.conf'
-            larder get photos/large | cmp large; larder verify --deep"""),
-                         r"(?s)store is removed.*You may erase.*Done: /srv/a is up.*all is well")
+            larder get photos/large | cmp large
+            larder verify --deep""")
+        self.assertRegex(output, r"(?s)store is removed.*You may erase.*Done: /srv/a is up.*all is well")
 
     def upgrade_a_store_in_var_tmp(self):
         """The service has a private /var/tmp, which systemd deletes when the service stops. The upgrade must
@@ -144,7 +192,8 @@ class AptUpgradeTest(ContainerTest):
         self.boot("--cap-add SYS_ADMIN")  # Without that capability, systemd ignores PrivateTmp=.
         self.job("""
             sed -i 's|^dir = .*|dir = /var/tmp/old|' /etc/larder/server.conf
-            systemctl start larder-server; test ! -e /var/tmp/old
+            systemctl start larder-server
+            test ! -e /var/tmp/old
             LARDER_MASTER=127.0.0.1:3000 fill""")
 
         self.assertIn("Rescue a temporary directory", self.inside(UPGRADE + " 2>&1"))
@@ -168,13 +217,20 @@ class AptUpgradeTest(ContainerTest):
         self.inside("\n".join(line for step in steps for line in step).replace("NAME", "old"))
         self.job("""
             intact
+
+            # The new release refuses to start with a directory in /var/tmp.
             for option in dir secrets-dir; do
                 echo "$option = /var/tmp/$option" >>/etc/larder/server.conf
                 expect 1 '' systemctl restart larder-server
                 await "journalctl -u larder-server | grep 'cannot use /var/tmp/$option, because systemd'"
                 sed -i '$d' /etc/larder/server.conf
             done
-            systemctl reset-failed; systemctl start larder-server; intact""")
+
+            systemctl reset-failed
+            systemctl start larder-server
+            intact""")
+
+        # The separate units of a master and a volume server refuse such a directory too.
         self.job("""
             systemctl stop larder-server
             for part in master volume; do
@@ -207,17 +263,21 @@ class AptUpgradeTest(ContainerTest):
             echo for-this-test | install -m 640 -g larder /dev/stdin /etc/larder/password
             printf '%s\\n' 'root-user = owner' 'root-password-file = /etc/larder/password' \\
                 'replicas = 2' 'dir = /srv/a' 'dir = /srv/b' >/etc/larder/server.conf
-            systemctl start larder-server; fill""")
+            systemctl start larder-server
+            fill""")
 
         # The new disk's port is taken, so the job must undo its change before it ends.
         self.inside("echo 'console = 3003' >>/etc/larder/server.conf")
         self.interrupt("signalled 'before restart'", "larder disk add --allow-shared /srv/c")
         self.inside("sed -i /^console/d /etc/larder/server.conf; systemctl restart larder-server")
 
+        # Adding and removing a disk restart the service.
         for number, how in enumerate(interruptions("restart")):
             self.interrupt_and_finish(how, f"larder disk add --allow-shared /srv/c{number}")
             self.inside("larder rebalance; larder repair --wait")
             self.interrupt_and_finish(how, f"larder disk remove /srv/c{number}")
+
+        # Replacing a disk stops and starts it.
         for number, how in enumerate(interruptions("stop", "start")):
             self.inside(f"mv /srv/b /srv/b{number}")
             self.interrupt_and_finish(how, "larder disk replace --allow-shared /srv/b")
@@ -247,7 +307,8 @@ class CopyJobUpgradeTest(BootedTest):
         return store
 
     def check_upgrade(self, unit, *options):
-        store, target = self.start_earlier_store(), self.safe / "copy"
+        store = self.start_earlier_store()
+        target = self.safe / "copy"
         store.larder("put", "photos/early", "-", data="early")
         store.larder("offsite", "setup", target, *options)
 
@@ -266,8 +327,8 @@ class CopyJobUpgradeTest(BootedTest):
 
     def test_a_nightly_copy_continues_and_can_be_restored(self):
         store = self.check_upgrade("larder-offsite-nightly.timer", "--nightly")
-        wait_for("the night has ended", every=1, condition=lambda: "=dead" in store.run(
-            "systemctl", "show", "--property=SubState", "larder-offsite-nightly"))
+        show_state = "systemctl", "show", "--property=SubState", "larder-offsite-nightly"
+        wait_for("the nightly copy has ended", lambda: "=dead" in store.run(*show_state), every=1)
 
         store.larder("rm", "photos/early")
         store.larder("offsite", "restore", "photos/", "--yes")

@@ -1,8 +1,8 @@
 """The image `minio` in LARDER_MINIO_IMAGE, or else in build/release-tier, in place of MinIO's image.
 
 `docker` is podman here. The last lines of this file add a test for each entry of SERVICES, which are the
-shapes that MinIO's service has in applications' Compose files. KEY sets the access key "app" with the secret
-key "change-me", and SERVER is MinIO's usual command. larder runs as user 900.
+shapes that MinIO's service has in applications' Compose files. KEY sets the access key "app" with the
+secret key "change-me", and SERVER is MinIO's usual command. larder runs as user 900.
 """
 import os
 import pathlib
@@ -17,6 +17,7 @@ from waiting import wait_for
 
 IMAGE = os.path.abspath(os.environ.get("LARDER_MINIO_IMAGE")
                         or os.path.join(ROOT, "build/release-tier/image-minio.tar"))
+SIGNED_CURL = f"curl -fsS {test_image.SIGNED} -u app:change-me"
 RUN = "docker run -d --name larder --network none"
 
 
@@ -25,12 +26,13 @@ def setUpModule():
 
 
 class ComposeTest(test_image.StoreTest):
-    def inside(self, script):
+    def in_container(self, script):
+        """Returns the command that would run a script in the store's container."""
         return "docker exec larder sh -ec " + shlex.quote(script)
 
     def await_health(self, check):
         def is_healthy():
-            if self.succeeds(self.inside(check)):
+            if self.succeeds(self.in_container(check)):
                 return True
             self.assertEqual(self.shell("docker inspect -f '{{.State.Running}}' larder"), "true\n")
         wait_for("the health check passes", is_healthy, every=0.5)
@@ -41,15 +43,23 @@ class ComposeTest(test_image.StoreTest):
         pids = [line.split()[0] for line in listed if line.split()[1].startswith("larder")]
         self.assertGreaterEqual(len(pids), 3, listed)
         for pid in pids:
-            self.assertRegex(pathlib.Path(f"/proc/{pid}/status").read_text(),
-                             r"(?s)\nUid:(\t[1-9]\d*){4}\nGid:(\t[1-9]\d*){4}\n.*\nCapPrm:\t0+\n")
+            status = pathlib.Path(f"/proc/{pid}/status").read_text()
+            # None of the four user IDs and the four group IDs is 0, and no capability is permitted.
+            self.assertRegex(status, r"\nUid:(\t[1-9]\d*){4}\n")
+            self.assertRegex(status, r"\nGid:(\t[1-9]\d*){4}\n")
+            self.assertRegex(status, r"\nCapPrm:\t0+\n")
 
     def run_scripts(self, service, must_fail):
         """Runs the service's setup commands, in its container (`inside`) and in a second container (`init`).
         With `must_fail`, they must fail because their bucket already exists."""
-        init = "docker run --rm --network container:larder --entrypoint sh larder:minio -ec "
-        for command in filter(None, (service.inside and self.inside(service.inside),
-                                     service.init and init + shlex.quote(service.init))):
+        commands = []
+        if service.inside:
+            commands.append(self.in_container(service.inside))
+        if service.init:
+            commands.append("docker run --rm --network container:larder --entrypoint sh larder:minio -ec "
+                            + shlex.quote(service.init))
+
+        for command in commands:
             done = self.run_script(command, exit_status=FAILURE if must_fail else 0)
             self.assertEqual("already own" in done.stderr, must_fail, done)
 
@@ -60,46 +70,71 @@ class ComposeTest(test_image.StoreTest):
             log = self.shell("docker logs larder")
             return len(re.findall(r"(?m)^API: http://localhost:\d+$", log)) == count
         wait_for("the log has the line 'API:'", has_started, every=0.2)
-        self.shell(self.inside(f"curl -fsS http://localhost:{service.port}/minio/health/ready"))
+        self.shell(self.in_container(f"curl -fsS http://localhost:{service.port}/minio/health/ready"))
         if "mc " in service.script:
             self.await_health("test -e /tmp/done; rm /tmp/done")
         self.await_health(service.check)
 
+    def start_service(self, service):
+        entry_point = ""
+        command = service.command
+        if service.script:
+            # A script that ends with `wait` leaves a file, which tells await_start() that its setup is done.
+            script = re.sub("; wait$", "; touch /tmp/done; wait", service.script)
+            entry_point = "--entrypoint /bin/sh"
+            command = shlex.join(["-c", script])
+
+        self.shell(f"""
+            umask 022
+            mkdir data
+            {service.host}
+            {RUN} {service.options} {entry_point} larder:minio {command}""")
+
+    def assert_has_its_buckets(self, service):
+        names = f"$({SIGNED_CURL} {service.url}/ | grep -oP '(?<=<Name>)[^<]*' | xargs)"
+        self.shell(self.in_container(f'test "{names}" = "{service.buckets}"'))
+
+    def anyone_can_read_the_public_key(self, service):
+        return self.succeeds(self.in_container(f"curl -fsS {service.url}/{service.public}"))
+
+    def remove_the_public_policy(self, service):
+        bucket = service.public.split("/")[0]
+        self.shell(self.in_container(f"{SIGNED_CURL} -X DELETE {service.url}/{bucket}?policy="))
+
     def try_service(self, service):
         """Starts and restarts the service. Each time, it must become healthy, and have the expected
         buckets."""
-        script = re.sub("; wait$", "; touch /tmp/done; wait", service.script)
-        command = shlex.join(["-c", script]) if script else service.command
-        entry_point = "--entrypoint /bin/sh" if script else ""
-        url = f"http://localhost:{service.port}"
-        signed = f"curl -fsS {test_image.SIGNED} -u app:change-me"
-        names = f"$({signed} {url}/ | grep -oP '(?<=<Name>)[^<]*' | xargs)"
-        self.shell(f"""umask 022; mkdir data; {service.host}
-            {RUN} {service.options} {entry_point} larder:minio {command}""")
-        for start in 1, 2:
-            if start == 2:
-                self.shell("docker restart --time 2 larder")
-            self.await_start(service, start)
-            self.run_scripts(service, service.once and start == 2)
-            self.shell(self.inside(f'test "{names}" = "{service.buckets}"'))
-            self.assert_unprivileged()
-            if not service.public:
-                continue
+        self.start_service(service)
+        self.await_start(service, count=1)
+        self.run_scripts(service, must_fail=False)
+        self.assert_has_its_buckets(service)
+        self.assert_unprivileged()
 
-            # Anyone can read the public object. The owner then removes the bucket's policy, and the second
-            # start opens the bucket again, unless the service has `stays_closed`.
-            if start == 1:
-                self.shell(self.inside(f"{signed} -X PUT -d hello {url}/{service.public}"))
-            is_open = self.succeeds(self.inside(f"curl -fsS {url}/{service.public}"))
-            self.assertEqual(is_open, start == 1 or not service.stays_closed)
-            self.shell(self.inside(f"{signed} -X DELETE {url}/{service.public.split('/')[0]}?policy="))
+        # Anyone can read the public object, until the owner removes the bucket's policy.
+        if service.public:
+            self.shell(self.in_container(f"{SIGNED_CURL} -X PUT -d hello {service.url}/{service.public}"))
+            self.assertTrue(self.anyone_can_read_the_public_key(service))
+            self.remove_the_public_policy(service)
+
+        self.shell("docker restart --time 2 larder")
+        self.await_start(service, count=2)
+        self.run_scripts(service, must_fail=service.once)
+        self.assert_has_its_buckets(service)
+        self.assert_unprivileged()
+
+        # The second start opens the bucket again, unless the service has `stays_closed`.
+        if service.public:
+            self.assertEqual(self.anyone_can_read_the_public_key(service), not service.stays_closed)
+            self.remove_the_public_policy(service)
 
     def test_the_service_in_the_manual(self):
         self.check_the_compose_service()
 
     def test_docker_exec_drops_the_privileges(self):
-        self.shell(f"mkdir -m 700 data; mkdir -m 1777 out; {RUN} {KEY} -v ./data:/data -v ./out:/out "
-                   f"larder:minio {SERVER}")
+        self.shell(f"""
+            mkdir -m 700 data
+            mkdir -m 1777 out
+            {RUN} {KEY} -v ./data:/data -v ./out:/out larder:minio {SERVER}""")
         self.await_health("mc ready local")
 
         # An S3 port near 3000 moves the other ports of the second store out of the way.
@@ -113,23 +148,36 @@ class ComposeTest(test_image.StoreTest):
         self.assert_unprivileged()
         self.await_store()
         self.assertIn("| larder --store /data put", self.shell("docker logs larder 2>&1"))
-        self.assertEqual(set(self.shell("find data out/* -printf '%U:%G\\n'").split()), {"900:900"})
-        self.assertEqual(set(self.shell(self.inside(
-            "realpath /usr/bin/larder*")).split()), {"/usr/lib/larder/unprivileged"})
+        owners = self.shell("find data out/* -printf '%U:%G\\n'").split()
+        self.assertEqual(set(owners), {"900:900"})
+
+        # Every program of larder is a link to the wrapper that drops the privileges.
+        programs = self.shell(self.in_container("realpath /usr/bin/larder*")).split()
+        self.assertEqual(set(programs), {"/usr/lib/larder/unprivileged"})
 
         self.stop()
 
+    def assert_start_refused(self, options, directory, message):
+        done = self.run_script(f"docker run --rm --network none {KEY} {options} "
+                               f"larder:minio server {directory}", exit_status=FAILURE)
+        self.assertRegex(done.stderr, message)
+
     def test_data_and_links_keep_their_owner(self):
-        self.shell("umask 022; mkdir -p old/.minio.sys/tmp old/photos linked target\n"
-                   "ln -s /target linked/data")
-        # The start is refused for MinIO's data, for a link to root's directory, and without capabilities.
-        for options, directory, message in (
-                ("-v ./old:/data", "/data", "'larder import'"),
-                ("-v ./linked:/data -v ./target:/target", "/data/data", "chown.*900"),
-                ("-v ./target:/data --cap-drop ALL", "/data", "never runs as root")):
-            done = self.run_script(f"docker run --rm --network none {KEY} {options} "
-                                   f"larder:minio server {directory}", exit_status=FAILURE)
-            self.assertRegex(done.stderr, message)
+        self.shell("""
+            umask 022
+            mkdir -p old/.minio.sys/tmp old/photos linked target
+            ln -s /target linked/data""")
+
+        with self.subTest("MinIO's data"):
+            self.assert_start_refused("-v ./old:/data", directory="/data", message="'larder import'")
+        with self.subTest("a link to a directory of root"):
+            self.assert_start_refused("-v ./linked:/data -v ./target:/target", directory="/data/data",
+                                      message="chown.*900")
+        with self.subTest("no capabilities"):
+            self.assert_start_refused("-v ./target:/data --cap-drop ALL", directory="/data",
+                                      message="never runs as root")
+
+        # Every file still belongs to root.
         self.assertEqual(self.shell("find old linked target ! -user 0"), "")
 
 

@@ -22,19 +22,24 @@ IMAGE = os.path.abspath(os.environ.get("LARDER_IMAGE") or os.path.join(ROOT, "bu
 VERSION = run_command(os.path.join(ROOT, "tools/package/version.sh")).stdout.strip()
 PAGE = "tools/manual/larder-containers.7.md"
 SIGNED = "--aws-sigv4 aws:amz:us-east-1:s3 -H 'x-amz-content-sha256: UNSIGNED-PAYLOAD'"
-CLONE_NEWNS, CLONE_NEWNET = 0x20000, 0x40000000
+CLONE_NEWNS = 0x20000
+CLONE_NEWNET = 0x40000000
 
 
 def load(archive, name):
-    """With a private network and podman storage, the manual's names and ports are free."""
+    """Moves this process into a private network and podman storage, in which the manual's names and ports
+    are free, and loads the image there under `name`."""
     assert ctypes.CDLL(None).unshare(CLONE_NEWNS | CLONE_NEWNET) == 0, "this test needs root"
     storage = tempfile.mkdtemp()
     unittest.addModuleCleanup(shutil.rmtree, storage)
     run_command("sh", "-ec", """
-        mount --make-rprivate /; ip link set lo up
-        mkdir -p /var/lib/containers /var/lib/cni; mount --bind "$0" /var/lib/containers
+        mount --make-rprivate /
+        ip link set lo up
+        mkdir -p /var/lib/containers /var/lib/cni
+        mount --bind "$0" /var/lib/containers
         for directory in /run /dev/shm /var/lib/cni; do mount -t tmpfs none $directory; done
-        podman load --quiet --input "$1" >/dev/null; podman tag "$(podman images --quiet)" "$2"
+        podman load --quiet --input "$1" >/dev/null
+        podman tag "$(podman images --quiet)" "$2"
         """, storage, archive, name)
     unittest.addModuleCleanup(run_command, "umount", "--lazy", "/var/lib/containers", exit_status=ANY)
 
@@ -65,6 +70,7 @@ class StoreTest(ContainerTest):
         self.shell("docker rm larder")
 
     def s3(self, user, *args):
+        """Sends a signed request with curl. `user` is an access key and its secret key, with a colon."""
         return self.shell(f"curl -fsS {SIGNED} " + shlex.join(["-u", user, *args]))
 
     def check_the_compose_service(self, image=None):
@@ -73,22 +79,28 @@ class StoreTest(ContainerTest):
         page = pathlib.Path(ROOT, PAGE).read_text()
         text = re.search(r"(?s)## Replace MinIO in a Compose file.*?```yaml\n(.*?)```", page)[1]
         service = dict(re.findall(r"(?m)^ *(\w+): (.*?)(?: +#.*)?$", text))
+        # The settings with names in capitals are the service's environment variables.
         options = [*(f"--env={name}={value}" for name, value in service.items() if name.isupper()),
                    *(f"--publish=127.0.0.1:{ports}" for ports in json.loads(service["ports"])),
                    *(f"--volume={volume}" for volume in json.loads(service["volumes"]))]
         check = "docker exec larder " + shlex.join(json.loads(service["test"])[1:])
         user = "{MINIO_ROOT_USER}:{MINIO_ROOT_PASSWORD}".format(**service)
         url = "http://127.0.0.1:9000/photos"
+
         for host in "first", "second":
             self.shell(f"docker run -d --name larder --hostname {host} {shlex.join(options)} "
                        f"{image or service['image']} {service['command']}")
             wait_for("the health check passes", lambda: self.succeeds(check))
             self.await_store()
+
+            # Each container stores an object, and a page of any origin can read the first one's.
             if host == "first":
                 self.s3(user, "-X", "PUT", url)
             self.s3(user, "-X", "PUT", "-d", host, f"{url}/{host}")
             self.assertRegex(self.s3(user, "-i", "-H", "Origin: https://app.example", url + "/first"),
                              r"(?s)Access-Control-Allow-Origin: https://app.example\r\n.*\nfirst$")
+
+            # Anonymous reads are refused, the console accepts any host name, and nothing is amiss.
             self.assertFalse(self.succeeds(f"curl -f {url}/first"))
             self.assertIn("<html", self.shell("curl -fsSL -H 'Host: nas:9001' http://127.0.0.1:9001/"))
             self.assertRegex(self.shell("docker exec larder larder status"), "^ready\n")
@@ -104,10 +116,21 @@ class ImageTest(StoreTest):
         labels = json.loads(self.shell("docker image inspect -f '{{json .Labels}}' larder"))
         label = labels["org.opencontainers.image.version"]
         said = self.shell("""docker run --rm --network none larder sh -ec '
-            dpkg-query -W larder; larder --version; larder-master --version; larder-volume --version
-            etcd --version; test -s /etc/ssl/certs/ca-certificates.crt'""")
+            dpkg-query -W larder
+            larder --version
+            larder-master --version
+            larder-volume --version
+            etcd --version
+            test -s /etc/ssl/certs/ca-certificates.crt'""")
+
         # Each of the first four lines has a name and a version.
-        self.assertEqual(said.split()[1:8:2], [label, VERSION, VERSION, VERSION])
+        package, tool, master, volume = [line.split()[1] for line in said.splitlines()[:4]]
+        self.assertEqual(package, label)
+        self.assertEqual(tool, VERSION)
+        self.assertEqual(master, VERSION)
+        self.assertEqual(volume, VERSION)
+
+        # The package's version has a suffix if it was built from a Git checkout.
         suffix = r"\+\d+\.\d+" if os.path.exists(os.path.join(ROOT, ".git")) else ""
         self.assertRegex(label, f"^{re.escape(VERSION)}{suffix}$")
 
@@ -115,7 +138,9 @@ class ImageTest(StoreTest):
         labels = json.loads(self.shell("docker image inspect -f '{{json .Labels}}' larder"))
         self.assertIn("AGPL-3.0", labels["org.opencontainers.image.licenses"])
         said = self.shell("""docker run --rm --network none --read-only larder sh -ec '
-            mc --version; mc alias list; cat /usr/share/doc/minio-client/copyright'""")
+            mc --version
+            mc alias list
+            cat /usr/share/doc/minio-client/copyright'""")
         self.assertRegex(said, "(?s)License GNU AGPLv3.*GNU AFFERO GENERAL PUBLIC LICENSE")
         self.assertEqual(re.findall(r"URL +: (.*)", said), ["http://localhost:9000"])
 
@@ -130,6 +155,8 @@ class ImageTest(StoreTest):
         # build-image.sh has run this command, with another tag and base image.
         self.assertEqual(" ".join(build.split()), "docker build -t larder -f tools/package/Containerfile "
                          "--build-arg VERSION=$(tools/package/version.sh --package) .")
+
+        # The later steps store README.md, read it back, and show the status.
         readme = pathlib.Path(shutil.copy(os.path.join(ROOT, "README.md"), self.dir)).read_text()
         secret = self.shell(choose_secret + "; echo $secret").strip()
         self.shell(f"secret={secret}; {run}")
@@ -142,6 +169,7 @@ class ImageTest(StoreTest):
         for line in r"Uid:(\t900){4}$", r"Gid:(\t900){4}$", r"CapBnd:\t0+$", r"\S+ / \S+ ro,":
             self.assertRegex(state, "(?m)^" + line)
 
+        # S3 and the console work through TLS, and anonymous reads are refused.
         client = f"app:{secret}", "--cacert", "ca.pem"
         self.s3(*client, "-X", "PUT", "https://localhost:9000/photos")
         self.s3(*client, "-T", "README.md", "https://localhost:9000/photos/readme")
@@ -164,7 +192,9 @@ class ImageTest(StoreTest):
     def test_plain_http_with_the_secrets_of_a_minio_container(self):
         command = json.loads(self.shell("docker inspect -f '{{json .Config.Cmd}}' larder"))
         self.shell(f"""
-            mkdir -m 755 secrets; echo app >secrets/user; echo change-me >secrets/password
+            mkdir -m 755 secrets
+            echo app >secrets/user
+            echo change-me >secrets/password
             chmod 644 secrets/*
             docker run -d --name larder --read-only --cap-drop ALL --security-opt no-new-privileges \\
                 -v "$PWD/secrets:/run/secrets:ro" -p 127.0.0.1:9000:9000 -e LARDER_BUCKETS=uploads \\
@@ -193,15 +223,24 @@ class ImageTest(StoreTest):
         self.s3("app:change-me", "-X", "PUT", "http://127.0.0.1:9000/photos")
         self.stop()
 
+    def assert_start_refused(self, options, message):
+        # As in MinIO's image, the relative path starts at the root.
+        done = self.run_script(f"docker run --rm --network none {options} larder server data",
+                               exit_status=FAILURE)
+        self.assertRegex(done.stderr, message)
+
     def test_minios_command_says_why_it_cannot_start(self):
         self.shell("umask 022; mkdir -p old/.minio.sys empty")
         key = "-e MINIO_ROOT_USER=app -e MINIO_ROOT_PASSWORD=change-me"
-        # The cases are: no access key, MinIO's data (also read-only), and a directory that belongs to root.
-        for options, message in (("", "no default password"), (key + " -v ./old:/data", "'larder import'"),
-                                 (key + " -v ./old:/data:ro", "'larder import'"),
-                                 (key + " -v ./empty:/data", "chown.*900")):
-            # As in MinIO's image, the relative path starts at the root.
-            done = self.run_script(f"docker run --rm --network none {options} larder server data",
-                                   exit_status=FAILURE)
-            self.assertRegex(done.stderr, message)
+
+        with self.subTest("no access key"):
+            self.assert_start_refused(options="", message="no default password")
+        with self.subTest("MinIO's data"):
+            self.assert_start_refused(options=key + " -v ./old:/data", message="'larder import'")
+        with self.subTest("MinIO's data, read-only"):
+            self.assert_start_refused(options=key + " -v ./old:/data:ro", message="'larder import'")
+        with self.subTest("a directory that belongs to root"):
+            self.assert_start_refused(options=key + " -v ./empty:/data", message="chown.*900")
+
+        # The refused starts have created nothing.
         self.assertEqual(self.shell("find old empty").split(), ["old", "old/.minio.sys", "empty"])

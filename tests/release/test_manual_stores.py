@@ -38,14 +38,15 @@ class NamedEndpoint(Endpoint):
         self.machine = machine
 
     def begin(self, *request, **query):
-        connection = Raw(self.port, 60, self.machine.address)
+        connection = Raw(self.port, timeout=60, host=self.machine.address)
         connection.sock = http11.TLS.wrap_socket(connection.sock, server_hostname=self.machine.hostname)
         return connection.send(self.request_head(*request, **query))
 
 
 class NamedContainer(Container):
     def __init__(self, test, hostname, disks):
-        self.hostname, self.address = hostname, test.network[hostname].host
+        self.hostname = hostname
+        self.address = test.network[hostname].host
         flags = [f"--hostname {hostname} --network ns:{test.network[hostname].network_namespace}",
                  *(f"--add-host {name}:{place.host}" for name, place in test.network.items()),
                  *(f"-v {test.new_disk()}:/mnt/disk{number + 1}" for number in range(disks))]
@@ -78,28 +79,34 @@ class ManualStores(DrillSteps, BootedTest, NetworkTest):
         self.addCleanup(self.shell, "umount " + mount)
         return mount
 
-    def follow(self, *section):
+    def follow_manual(self, page, start_at, stop_before):
         """Runs each block on the machines that its first line names, and returns the last output."""
-        for block in blocks(*section):
+        for block in blocks(page, start_at, stop_before):
             title = block.partition("\n")[0]
-            for machine in map(self.machines.get, re.findall(r"store\d", title)):
-                remote = SSH.search(block)
-                piped = self.machines[remote[1]].shell(remote[2]) if remote else None
-                output = machine.run("bash", "-eo", "pipefail", "-c", SSH.sub("", block), data=piped)
+            for name in re.findall(r"store\d", title):
+                piped = None
+                if ssh := SSH.search(block):
+                    remote_host, remote_command = ssh.groups()
+                    piped = self.machines[remote_host].shell(remote_command)
+
+                script = SSH.sub("", block)
+                output = self.machines[name].run("bash", "-eo", "pipefail", "-c", script, data=piped)
         return output
 
     def set_up_one_machine(self):
         store = NamedContainer(self, "store1", disks=3)
         self.machines = {"store1": store}
 
-        verdict = self.follow("one-machine", "Set up the store", "Connect a client")
+        verdict = self.follow_manual("one-machine", start_at="Set up the store",
+                                     stop_before="Connect a client")
         self.assertIn("the store is ready.\nSurvives: any two disks", verdict)
         return store.sign_in()
 
     def set_up_three_machines(self):
         self.machines = {name: NamedContainer(self, name, disks=2) for name in ("store1", "store2", "store3")}
 
-        verdict = self.follow("production", "Step 2", "Give the store one address")
+        verdict = self.follow_manual("production", start_at="Step 2",
+                                     stop_before="Give the store one address")
         self.assertIn("stays available if any one machine fails", verdict)
         return self.machines["store1"].sign_in()
 
@@ -126,7 +133,8 @@ class ManualStores(DrillSteps, BootedTest, NetworkTest):
             self.assertEqual(self.curl(store, f"https://{name}:3000{key}"), key)
 
     def test_one_machine_with_a_usb_disk(self):
-        store, target = self.set_up_one_machine(), self.safe / "copy"
+        store = self.set_up_one_machine()
+        target = self.safe / "copy"
         self.store_objects(store)
         self.assert_curl_reads(store)
         store.larder("offsite", "setup", target, "--nightly")
@@ -139,7 +147,9 @@ class ManualStores(DrillSteps, BootedTest, NetworkTest):
         new.larder("verify", "--deep")
 
     def test_three_machines_with_a_second_site(self):
-        store, site, target = self.set_up_three_machines(), self.client.install(), self.safe / "copy"
+        store = self.set_up_three_machines()
+        site = self.client.install()  # The client's machine is also the second site.
+        target = self.safe / "copy"
         self.store_objects(store)
         self.assert_curl_reads(store)
         site.larder("offsite", "setup", target, data=store.token())

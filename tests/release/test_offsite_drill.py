@@ -32,12 +32,17 @@ class OffsiteDrillTest(Drill, BootedTest):
     def new_host(self):
         return LoopbackContainer(self, "--network host").install()
 
-    def test_a_night_with_an_outage_and_a_reboot(self):
-        store, nightly = self.new_host().start_store(), "larder-offsite-nightly"
+    def test_a_nightly_copy_catches_up_after_an_outage_and_a_reboot(self):
+        store = self.new_host().start_store()
+        nightly = "larder-offsite-nightly"
+
+        # Setup refuses a target whose disk is not mounted.
         self.assertIn("not mounted", store.larder("offsite", "setup", "/mnt/absent/copy", exit_status=1))
+
         store.larder("offsite", "setup", self.safe / "copy", "--nightly")
         store.larder("put", "photos/late", "-", data="late")
 
+        # The nightly copy fails, because the store is down.
         store.run("systemctl", "stop", "larder-server")
         self.copy_again(store, nightly + ".timer")
         state = "systemctl", "show", "--property=SubState", nightly
@@ -50,7 +55,8 @@ class OffsiteDrillTest(Drill, BootedTest):
         wait_for("the timer catches up", lambda: "photos/late" in store.run("find", self.safe), every=1)
 
     def test_the_first_copy_survives_a_hangup(self):
-        store, target = self.new_host().start_store(), self.safe / "copy"
+        store = self.new_host().start_store()
+        target = self.safe / "copy"
         store.larder("put", "photos/first", "-", data="first")
         # This wrapper holds the copy until /run/go exists, so that the hangup comes in the middle of it.
         store.run("install", "/dev/stdin", "/usr/local/bin/rclone", data="""#!/bin/sh
@@ -60,7 +66,8 @@ class OffsiteDrillTest(Drill, BootedTest):
         store.shell(f"""
             larder offsite setup {target} --local &
             until [ -e /run/copying ]; do kill -0 $!; sleep 0.1; done
-            kill -HUP $!; wait $! || touch /run/go""")
+            kill -HUP $!
+            wait $! || touch /run/go""")
         store.larder("put", "photos/late", "-", data="late")
         wait_for("the copy continues", lambda: "copy/photos/late" in store.run("find", target), every=1)
 
@@ -68,6 +75,7 @@ class OffsiteDrillTest(Drill, BootedTest):
         said = store.larder("offsite", "setup", target, "--nightly")
         self.assertIn("The copy is complete", said)
         self.assertNotIn("event=", said)
+
         # This name is too long for a file.
         store.larder("put", "photos/" + "y" * 300, "-", data="long")
         self.assertIn("not copied: /photos/y", store.larder("offsite", "setup", target, exit_status=1))

@@ -6,8 +6,7 @@ one machine. In the end, every object must be readable, and the idle store must 
 machine is down. At rest, it makes hardly any requests or writes for a minute. Begin reading at run_store().
 
 `self.pods` has all machines, and the clients use those in `self.in_service`. A client's `expected` maps each
-key to its content, or to None if it was deleted. determine() says whether the intact blocks of some files
-suffice to restore their object, and needed() says how many files that takes.
+key to its content, or to None if it was deleted.
 
 `make faults FAULTS=test_drawn_stores HOURS=0.5 REPEAT=2` draws new stores for half an hour, and prints their
 seeds. To repeat a store, set FAULTS_FULL=1 and FAULTS_SEED. The seed does not fix the timing."""
@@ -33,7 +32,7 @@ import resting
 import table
 from command_runner import ANY
 from drawn_store import MIB, DrawnStoreTest, Layout
-from survival import BLOCK, Inspector, describe, determine, needed
+from survival import BLOCK, Inspector, can_restore, describe, files_needed
 from waiting import wait_for
 from write_once import Client
 
@@ -63,7 +62,7 @@ class SteadyClient(Client):
 
     def put_blocks(self):
         """Most of these objects are so large that even their fragments have block checksums."""
-        least = needed(self.test.layout.code or "replica") * MIB if self.rng.random() < 0.75 else MIB
+        least = files_needed(self.test.layout.code or "replica") * MIB if self.rng.random() < 0.75 else MIB
         put = self.rng.choice((self.put, self.put_large))
         put(size=least + self.rng.randrange(8 * BLOCK, MIB))
 
@@ -109,7 +108,8 @@ class DrawnStores(DrawnStoreTest):
         for key, body in self.objects().items():
             if key in keys:
                 files = self.files(key, body)
-                if not all(determine([file for file in files if file.disk not in lost]) for lost in losses):
+                remainders = [[file for file in files if file.disk not in lost] for lost in losses]
+                if not all(map(can_restore, remainders)):
                     found[key] = describe(files)
         remaining = self.objects()  # A client forgets a key before it deletes the key.
         return {key: text for key, text in found.items() if key in remaining}
@@ -352,10 +352,10 @@ class DrawnStores(DrawnStoreTest):
             return  # A conversion is about to remove some of the files.
         for position in self.rng.sample(range(len(files)), self.rng.choice((1, len(files), len(files)))):
             file = files[position]
-            offset = self.rng.randrange(max(1, size // needed(file.form) - 8))
+            offset = self.rng.randrange(max(1, size // files_needed(file.form) - 8))
             changed = list(files)
             changed[position] = file._replace(bad=file.bad | {offset // BLOCK if file.blocks > 1 else 0})
-            if determine(changed):
+            if can_restore(changed):
                 files = changed
                 with contextlib.suppress(FileNotFoundError):
                     flip_in_file(file.path, offset)

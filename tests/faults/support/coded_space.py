@@ -24,7 +24,7 @@ def fill_to(volume, free):
 
 class CodedSpaceTest(ConversionTest):
     def small_store(self, reserve, *master_options, **options):
-        """Starts a 2+1 store whose job is paused, with a file system for each volume."""
+        """Starts a 2+1 store whose background conversion is paused, with a file system for each volume."""
         disks = disks_for(self, "ext4")
 
         def place(name):

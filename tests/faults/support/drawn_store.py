@@ -28,12 +28,22 @@ class Layout(collections.namedtuple("Layout", "machines replicas code fullness d
 
     @classmethod
     def draw(cls, rng, is_coded):
+        """A value that is repeated among the choices is more likely. The order of the draws is part of what
+        a seed means."""
         code = rng.choice(("2+1", "4+2")) if is_coded else None
-        counts = [rng.choice((2, 2, 3) if code == "4+2" else (1, 1, 2)) for _ in range(rng.choice((2, 2, 3)))]
-        machines = [[rng.choice(CAPACITIES) for _ in range(count)] for count in counts]
-        machines.insert(rng.randrange(3), [rng.choice(CAPACITIES[2:]) for _ in range(rng.choice((2, 3, 3)))])
-        return cls(machines, 3 if code else rng.choice((2, 3, 3)), code, rng.choice(FULLNESS),
-                   rng.choice(("5s", "10m")))
+        disk_choices = (2, 2, 3) if code == "4+2" else (1, 1, 2)
+        ordinary_machines = rng.choice((2, 2, 3))
+        disk_counts = [rng.choice(disk_choices) for _ in range(ordinary_machines)]
+        machines = [[rng.choice(CAPACITIES) for _ in range(count)] for count in disk_counts]
+
+        # One further machine has only large disks.
+        position = rng.randrange(3)
+        large_disks = rng.choice((2, 3, 3))
+        machines.insert(position, [rng.choice(CAPACITIES[2:]) for _ in range(large_disks)])
+
+        replicas = 3 if code else rng.choice((2, 3, 3))
+        return cls(machines, replicas, code, fullness=rng.choice(FULLNESS),
+                   down_after=rng.choice(("5s", "10m")))
 
     def size_of_objects(self):
         overhead = 1.5 if self.code else self.replicas
@@ -54,8 +64,11 @@ class StoreDisk:
     numbers = itertools.count()
 
     def __init__(self, images, machine, letter, capacity):
-        self.images, self.machine, self.capacity = images, machine, capacity
-        self.name, self.image_name = f"{machine.host}:{letter}", f"disk{next(self.numbers)}"
+        self.images = images
+        self.machine = machine
+        self.capacity = capacity
+        self.name = f"{machine.host}:{letter}"
+        self.image_name = f"disk{next(self.numbers)}"
         self.path = pathlib.Path(images.folder, self.image_name, letter)
         self.is_first = letter == "a"
         self.format()
@@ -69,7 +82,8 @@ class StoreDisk:
         if not os.access(self.control, os.W_OK):
             means.skip("needs to write to /sys/fs/ext4")
         self.withhold(0)
-        self.surplus, self.is_filled = self.free() - self.capacity * MIB, False
+        self.surplus = self.free() - self.capacity * MIB
+        self.is_filled = False
         if not self.is_first:
             self.limit()
 
@@ -112,7 +126,8 @@ class DrawnStoreTest(OrchestratedTest):
         means.need_tools("mkfs.ext3")
         machines = self.new_pods(len(layout.machines))
         for machine, capacities in zip(machines, layout.machines):
-            machine.disks, machine.letters = [], iter(string.ascii_lowercase)
+            machine.disks = []
+            machine.letters = iter(string.ascii_lowercase)
             for capacity in capacities:
                 self.add_disk(machine, capacity)
             machine.options = ["--erasure", layout.code] if layout.code else ["--replicas", layout.replicas]

@@ -6,8 +6,15 @@ import collections
 import math
 import time
 
-DONE, DENIED, MISSING, UNKNOWN, NOT_DONE = "done", "denied", "missing", "unknown", "not done"
-GOVERNANCE, COMPLIANCE = "GOVERNANCE", "COMPLIANCE"
+# These are the outcomes of a request.
+DONE = "done"
+DENIED = "denied"
+MISSING = "missing"
+UNKNOWN = "unknown"
+NOT_DONE = "not done"
+
+GOVERNANCE = "GOVERNANCE"
+COMPLIANCE = "COMPLIANCE"
 PROPERTIES = ("tag", "hold", "retention")  # A retention is None, or a mode and a year in the future.
 
 # A version as the store reports it. `value` identifies the data, and is None for a delete marker.
@@ -21,24 +28,29 @@ def is_locked(hold, retention, bypass):
 def may_replace(old, new, bypass):
     """Returns whether one retention may replace another."""
     extends = old and new and new[0] == old[0] and new[1] >= old[1]
-    return bool(extends) or not is_locked(False, old, bypass)
+    return bool(extends) or not is_locked(hold=False, retention=old, bypass=bypass)
 
 
 class Version:
     """A version or delete marker. Its `id` is None if the client never learned it."""
 
     def __init__(self, key, value, tag=None, hold=False, retention=None, expires=False):
-        self.key, self.value, self.id = key, value, None
-        self.start, self.end = time.monotonic(), math.inf
+        self.key = key
+        self.value = value
+        self.id = None
+        self.start = time.monotonic()
+        self.end = math.inf
         self.acknowledged = {"tag": tag, "hold": hold, "retention": retention}
         self.unknown = {name: set() for name in PROPERTIES}
         # These changes have failed for good. They may have taken effect, but the next one outranks them.
         self.failed = {name: set() for name in PROPERTIES}
         # This has the bypass flag of each delete that may still happen. A lifecycle rule is one of them.
         self.open_deletes = {False} if expires else set()
-        self.deleted = self.may_be_gone = False
-        self.log, self.complaints = [], []
-        self._expose()
+        self.deleted = False
+        self.may_be_gone = False
+        self.log = []
+        self.complaints = []
+        self._note_if_an_open_delete_could_succeed()
 
     def __repr__(self):
         return "%s %s (%s) after %s" % (self.key, self.id, self.value or "delete marker", self.log[-8:])
@@ -51,14 +63,15 @@ class Version:
         return {is_locked(hold, retention, bypass)
                 for hold in self.possible("hold") for retention in self.possible("retention")}
 
-    def _expose(self):
+    def _note_if_an_open_delete_could_succeed(self):
         self.may_be_gone |= any(False in self.locks(bypass) for bypass in self.open_deletes)
 
     def _complain(self, text):
         self.complaints.append("%s: %r" % (text, self))
 
     def created(self, version_id):
-        self.id, self.end = version_id, time.monotonic()
+        self.id = version_id
+        self.end = time.monotonic()
 
     def was_missing(self):
         if not self.may_be_gone:
@@ -76,7 +89,8 @@ class Version:
         if outcome == DONE:
             if True not in allowed:
                 self._complain("a retention was weakened")
-            self.acknowledged[name], self.may_be_gone = value, False
+            self.acknowledged[name] = value
+            self.may_be_gone = False
             self.failed[name].clear()
         elif outcome == UNKNOWN:
             # A late request may meet another retention, but compliance mode is permanent.
@@ -86,7 +100,7 @@ class Version:
             self._complain("a permitted change was denied")
         elif outcome == MISSING:
             self.was_missing()
-        self._expose()
+        self._note_if_an_open_delete_could_succeed()
 
     def delete_ended(self, route, outcome, bypass=False):
         self.log.append((route, "bypass" * bypass, outcome))
@@ -100,7 +114,7 @@ class Version:
             self.open_deletes.add(bypass)
         elif outcome == DENIED and True not in self.locks(bypass):
             self._complain("a version without a lock could not be deleted")
-        self._expose()
+        self._note_if_an_open_delete_could_succeed()
 
     def compare(self, found):
         """Yields complaints about the store's copy, which is None if it has none."""

@@ -22,7 +22,7 @@ from versioned_workload import BUCKET, KEYS, SUSPENDING, VersionWorker, VersionW
 from workload import Worker, Workload
 
 MASTER_OPTIONS = ["=".join(OPTIONS), "--grace=1s"]
-PAUSE = means.rounds(0.3, 0.05)  # The seconds between a client's requests, so that the servers do not starve.
+PAUSE = means.rounds(short=0.3, full=0.05)  # The seconds between a client's requests.
 NATIVE = "/f/"
 
 
@@ -61,11 +61,16 @@ class S3Workload(VersionWorkload):
 
 
 class MachineStore(Versioned):
-    overwrite, replicas = True, 3
-    larder, read_back, verify = Store.larder, Store.read_back, Store.verify
+    overwrite = True
+    replicas = 3
+    larder = Store.larder
+    read_back = Store.read_back
+    verify = Store.verify
 
     def __init__(self, test):
-        self.history, self.began, self.test = History(), time.monotonic(), test
+        self.history = History()
+        self.began = time.monotonic()
+        self.test = test
         self.masters = [master_of(machine) for machine in test.machines]
         self.url = self.masters[0].url
         self.volumes = [types.SimpleNamespace(name=machine.host, address=machine.host + ":3001",
@@ -79,9 +84,9 @@ class MachineStore(Versioned):
     def workload(self, seed):
         """The clients that only read keep asking a deposed leader, while its other clients wait."""
         with (S3Workload(self, seed) as load,
-              NativeWorkload(self, seed, 3, keys=8, sizes=(LEAST + 100, 5000, 400000), weights=(20, 20, 1),
-                             timeout=10),
-              NativeWorkload(self, seed + 1, 3, keys=8, puts=0, deletes=0, timeout=3)):
+              NativeWorkload(self, seed, workers=3, keys=8, sizes=(LEAST + 100, 5000, 400000),
+                             weights=(20, 20, 1), timeout=10),
+              NativeWorkload(self, seed + 1, workers=3, keys=8, puts=0, deletes=0, timeout=3)):
             yield load
 
     def run_larder(self, *args, master=True, **options):
@@ -107,7 +112,8 @@ class MachineStore(Versioned):
 
     def judge(self):
         """Every master must show the same versions, and the disks must hold exactly those."""
-        complaints, history = [], self.history
+        complaints = []
+        history = self.history
         try:
             self.settle()
             state, _ = self.contents()
@@ -128,6 +134,8 @@ class MachineStore(Versioned):
     def row(self, fault, tried, complaints, seed, notes=""):
         history = self.history
         lost = sum("is lost" in text or "no order explains" in text for text in complaints)
-        table.add_row(fault, tried, 0 if complaints else tried, history.operations, history.acknowledged,
-                      lost, len(history.wrong), len(history.torn), len(KEYS) + len(history.by_key), seed,
-                      "%s; %.0f s" % (notes, time.monotonic() - self.began))
+        table.add_row(fault, tried, survived=0 if complaints else tried,
+                      operations=history.operations, acknowledged=history.acknowledged,
+                      lost=lost, wrong=len(history.wrong), torn=len(history.torn),
+                      keys=len(KEYS) + len(history.by_key), seed=seed,
+                      notes="%s; %.0f s" % (notes, time.monotonic() - self.began))

@@ -24,7 +24,9 @@ class NullVersion:
 
     def __init__(self, key):
         self.key = key
-        self.writes, self.taggings, self.reads = [Request(ABSENT, 0, 0)], [], []
+        self.writes = [Request(ABSENT, start=0, end=0)]  # At first, the key has no null version.
+        self.taggings = []
+        self.reads = []
 
     def sources(self, read):
         writes = may_be_last(self.writes, read.start, read.end)

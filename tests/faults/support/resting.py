@@ -1,6 +1,5 @@
 """Measures what the machines of a store do while no client uses it."""
 import collections
-import operator
 import pathlib
 import re
 import time
@@ -14,15 +13,19 @@ MINUTES_TO_SETTLE = 5
 
 Activity = collections.namedtuple("Activity", "requests written")
 # These bounds are for one minute, however many objects the store has.
-REQUESTS_PER_STORE, BYTES_PER_MACHINE = 9, 1 << 20
+REQUESTS_PER_STORE = 9
+BYTES_PER_MACHINE = 1 << 20
 
 
 def requests_for_objects(machine):
-    sign, count = settling.signer(machine.seen(machine.settings["secret"]), None), 0
+    """Returns how many operations the volume servers of this machine have counted."""
+    sign = settling.signer(machine.seen(machine.settings["secret"]), None)
+    count = 0
     record = machine.record()
     for volume in record["volumes"]:
         if any(disk["name"] == volume["name"] for disk in record["disks"]):
-            address, path = volume["address"], "/admin/metrics"
+            address = volume["address"]
+            path = "/admin/metrics"
             text = fetch("GET", f"https://{address}{path}", None, sign("GET", address, path, {})).body
             counters = re.findall(rb"(?m)^larder_volume_operations_total\S* (\d+)$", text)
             assert counters, text
@@ -43,13 +46,17 @@ def totals(machines):
 
 def await_rest(machines):
     """Returns the activity in the first quiet minute. A slow machine only reaches that minute later."""
-    samples, minutes = [totals(machines)], []
+    samples = [totals(machines)]
+    minutes = []
     bounds = Activity(REQUESTS_PER_STORE, BYTES_PER_MACHINE * len(machines))
     while len(minutes) < MINUTES_TO_SETTLE * STEPS_PER_MINUTE * SLOW * patience():
         time.sleep(60 / STEPS_PER_MINUTE)
         samples.append(totals(machines))
         if len(samples) > STEPS_PER_MINUTE:
-            minutes.append(Activity(*map(operator.sub, samples[-1], samples[-1 - STEPS_PER_MINUTE])))
+            now = samples[-1]
+            a_minute_ago = samples[-1 - STEPS_PER_MINUTE]
+            minutes.append(Activity(requests=now.requests - a_minute_ago.requests,
+                                    written=now.written - a_minute_ago.written))
             if all(0 <= amount <= bound for amount, bound in zip(minutes[-1], bounds)):
                 return minutes[-1]
     raise AssertionError(f"the store does not rest. In each minute, it did: {minutes[::STEPS_PER_MINUTE]}")

@@ -33,6 +33,7 @@ def need_clients():
 
 
 def create_bucket(test, machine):
+    """Creates the bucket and the object that boto3 reads. It also sets `test.env`, which Clients needs."""
     for path, body in ((f"/{BUCKET}", None), (FIXED, b"fixed")):
         machine.until(f"{path} exists", lambda p=path, b=body: machine.s3().put(p, b).status == 200)
     test.env = {"PATH": os.environ["PATH"], "HOME": str(machine.root), "AWS_EC2_METADATA_DISABLED": "true",
@@ -44,7 +45,10 @@ class Clients:
     """Use it in `with`. boto3 reads and writes through each of the machines all the time."""
 
     def __init__(self, test, machines):
-        self.test, self.machines, self.calls, self.uploads = test, machines, [], []
+        self.test = test
+        self.machines = machines
+        self.calls = []
+        self.uploads = []  # This has the endpoint, the key and the process of each `aws` command.
         self.endpoints = [machine.settings["s3"] for machine in machines]
         self.log_starts = [len(machine.output()) for machine in machines]
 
@@ -89,7 +93,8 @@ class Clients:
 
     def release_uploads(self):
         def finish(url, process):
-            start, output = time.monotonic(), process.communicate()[0]
+            start = time.monotonic()
+            output, _ = process.communicate()
             error = f"exit status {process.returncode}: {output}" if process.returncode or output else None
             self.calls.append(Call(url, "aws", "cp", start, time.monotonic(), error))
         for url, _, process in self.uploads:
@@ -100,7 +105,9 @@ class Clients:
         if failure:
             self.boto3.kill()
         self.boto3.stdin.close()
-        for thread in [] if failure else self.threads:
+        if failure:
+            return
+        for thread in self.threads:
             thread.join(200 * SLOW * patience())
             assert not thread.is_alive(), "a client hangs"
 
@@ -125,15 +132,27 @@ class Clients:
             print(call)
 
     def check(self, what):
+        """Fails on any error that is not excused, and checks the objects that `aws` has uploaded."""
         self.report(what)
-        errors = self.errors()
-        if not ENFORCES_SPEED:
-            slow = [call for call in errors if call.end - call.start >= HOLD_SECONDS]
-            errors = [] if self.saw_second_fault() else [call for call in errors if call not in slow]
-        self.test.assertEqual(errors, [], what)
+        self.test.assertEqual(self.unexcused_errors(), [], what)
+
         failed = {call.endpoint for call in self.errors() if call.kind == "aws"}
         for machine, (url, key, _) in zip(self.machines, self.uploads):
             if url not in failed:
-                response = machine.until(f"{key} is readable", lambda m=machine, k=key: next(
-                    (r for r in [m.s3().get("/" + k)] if r.status < 500), None))
-                self.test.assertEqual(self.test.expect(response, 200).body, UPLOAD)
+                self.assert_uploaded(machine, key)
+
+    def unexcused_errors(self):
+        if ENFORCES_SPEED:
+            return self.errors()
+        if self.saw_second_fault():
+            return []
+        return [call for call in self.errors() if call.end - call.start < HOLD_SECONDS]
+
+    def assert_uploaded(self, machine, key):
+        def definite_response():
+            response = machine.s3().get("/" + key)
+            return response if response.status < 500 else None
+
+        response = machine.until(f"{key} is readable", definite_response)
+        self.test.expect(response, 200)
+        self.test.assertEqual(response.body, UPLOAD)

@@ -49,7 +49,9 @@ class Shard:
     """The masters of a shard. `writer` is the master that was last seen leading."""
 
     def __init__(self, name, masters):
-        self.name, self.masters, self.writer = name, masters, masters[0]
+        self.name = name
+        self.masters = masters
+        self.writer = masters[0]
 
     def map(self, but=None):
         """Returns the leader's shard map, or None while the shard has no leader."""
@@ -98,7 +100,8 @@ class ShardedWorker(Worker):
         """Lists one page, which counts as a read of every key from its start to its `next`."""
         begin = KEYS[max(0, KEYS.index(self.load.key(self.random)) - self.random.randrange(10))]
         limit = self.random.choices((1, 7, 60, 1000), (4, 8, 8, 1))[0]
-        path, start = "/f/?list&limit=%d&start=%s" % (limit, begin), self.history.now()
+        path = "/f/?list&limit=%d&start=%s" % (limit, begin)
+        start = self.history.now()
         try:
             status, data, _ = self.client.request("GET", path)
         except (NotSent, *BROKEN):
@@ -108,7 +111,8 @@ class ShardedWorker(Worker):
                 self.history.complain("failures", "%s answered %d" % (path, status))
             return status
         page = json.loads(data)
-        keys, end = set(page["keys"]), page["next"] or END
+        keys = set(page["keys"])
+        end = page["next"] or END
         changing = between(KEYS, begin, end)
         wrong = (keys - set(changing)) ^ set(between(BALLAST, begin, end))
         if wrong or page["keys"] != sorted(keys) or len(keys) > limit or end <= begin:
@@ -137,7 +141,11 @@ class Sharded(Store):
     def __init__(self, disks=None, **options):
         if not os.path.exists(MKVDB):
             means.skip("needs CLUSTER_MKVDB, the program of tests/cluster/mkvdb.c")
-        self.shards, self.retired, self.etcds, self.last, self.disks = [], [], [], 1, disks
+        self.shards = []
+        self.retired = []
+        self.etcds = []
+        self.last = 1  # This is the name of the newest shard.
+        self.disks = disks
         super().__init__(start=False, place=self._place, **options)
         self.shards = [Shard(1, [self.master])]
         self.master.disk = "index"
@@ -192,16 +200,19 @@ class Sharded(Store):
     def new_shard(self, via, masters=1):
         """Starts a shard, which may not be listening yet when this returns."""
         self.last += 1
-        options, prefix = ["--join", via.url, *self.master_options], "/shard%d" % self.last
+        options = ["--join", via.url, *self.master_options]
+        prefix = "/shard%d" % self.last
         if masters > 1:
             options += ["--cluster", self._etcd().url, "--cluster-prefix", prefix, "--session-ttl", "2s"]
         servers = []
         for letter in "abc"[:masters]:
-            name, port = "shard%d%s" % (self.last, letter), free_port()
+            name = "shard%d%s" % (self.last, letter)
+            port = free_port()
             argv = harness.server_command("larder-master", "--port", str(port), "--db", self.place(name))
             server = Server(name, self._command(name, argv + options), port, "/admin/health",
                             self.path(name + ".log"))
-            server.dir, server.disk = self.place(name), name
+            server.dir = self.place(name)
+            server.disk = name
             if masters > 1:
                 # A master that needs a checkpoint cannot replace a leader that fails.
                 self._etcd().keep_log_for(server, prefix)
@@ -250,8 +261,11 @@ class Sharded(Store):
 
     def judge(self):
         complaints = super().judge()
+        if complaints:
+            return complaints
+
         names = [shard.name for shard in self.shards]
-        for shard in () if complaints else self.shards:
+        for shard in self.shards:
             own = {key for key in self.listed.union(PADDING) if owner(key, names) == shard.name}
             complaints += self.misplaced(shard, (own & self.listed) | {META + key for key in own})
         return complaints or self.crashes()

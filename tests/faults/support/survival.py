@@ -21,7 +21,7 @@ File = collections.namedtuple("File", "disk path form number blocks bad")
 
 def fragment_of(body, data, number):
     """Computes a fragment of a code with `data` data fragments, as in larder-files(5), 'Fragments'."""
-    width = -(-len(body) // data)
+    width = (len(body) + data - 1) // data
     pieces = [body[start:start + width] for start in range(0, data * width, width)]
     if number < data:
         return pieces[number]
@@ -39,26 +39,32 @@ def block_sums(content, by_block):
 
 
 @functools.cache
-def needed(form):
+def files_needed(form):
     """Returns how many different files must have a block intact."""
     return 1 if form == "replica" else int(form.partition("+")[0])
 
 
-def determine(files):
-    """Returns whether the intact blocks of these files determine their object."""
+def can_restore(files):
+    """Returns whether the intact blocks of these files suffice to restore their object."""
     for form in {file.form for file in files}:
         same = [file for file in files if file.form == form]
         blocks = {None}.union(*(file.bad for file in same))  # None stands for the blocks that all files have.
-        if all(len({file.number for file in same if block not in file.bad}) >= needed(form)
+        if all(len({file.number for file in same if block not in file.bad}) >= files_needed(form)
                for block in blocks):
             return True
     return False
 
 
+def describe_file(file):
+    label = "replica" if file.form == "replica" else f"{file.number + 1}of{file.form}"
+    text = f"{label} on {file.disk.name}"
+    if file.bad:
+        text += f" (bad blocks {sorted(file.bad)[:5]})"
+    return text
+
+
 def describe(files):
-    return ", ".join(f"{file.form if file.form == 'replica' else f'{file.number + 1}of{file.form}'} on "
-                     f"{file.disk.name}{f' (bad blocks {sorted(file.bad)[:5]})' if file.bad else ''}"
-                     for file in files) or "no file"
+    return ", ".join(map(describe_file, files)) or "no file"
 
 
 class Inspector:
@@ -67,7 +73,8 @@ class Inspector:
     A disk is anything with a `name` and a `path`. Quarantined files and unsealed fragments do not count."""
 
     def __init__(self):
-        self.expected, self.compared = {}, {}
+        self.expected = {}  # This caches the checksums that each replica or fragment should have.
+        self.compared = {}  # This caches the bad blocks of each file, until the file changes.
 
     def files(self, disks, key, body):
         """Repeats the search until nothing has changed meanwhile, so that it misses no file that moves."""
@@ -99,7 +106,7 @@ class Inspector:
         if label and os.getxattr(path, MANIFEST) == b"draft":
             return None
         if (key, form, number) not in self.expected:
-            content = fragment_of(body, needed(form), number)
+            content = fragment_of(body, files_needed(form), number)
             by_block = len(content) > CHECKSUMS_ABOVE
             self.expected[key, form, number] = by_block, block_sums(content, by_block)
         by_block, expected = self.expected[key, form, number]

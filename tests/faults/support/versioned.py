@@ -62,7 +62,8 @@ class Versioned:
 
     def create_buckets(self):
         """Every second key gets a null version before versioning is enabled."""
-        self.ledger, self.nulls = [], {key: NullVersion(key) for key in NULL_KEYS}
+        self.ledger = []
+        self.nulls = {key: NullVersion(key) for key in NULL_KEYS}
         self.ask("PUT", BUCKET)
         self.ask("PUT", SUSPENDING)
         for key in KEYS[::2]:
@@ -126,7 +127,7 @@ class Versioned:
         if marker:
             if latest:
                 self.ask("GET", key, statuses=(404,))
-            return ledger.Found(key, version, latest, None, None, False, None)
+            return ledger.Found(key, version, latest, value=None, tag=None, hold=False, retention=None)
         answer = self.ask("GET", key, **({} if latest else {"versionId": version}))
         verdict, value = judge(key, answer.body)
         tag = None
@@ -153,9 +154,12 @@ class Versioned:
         wait_for("the lifecycle rule has deleted what it may", self.has_expired_all, every=0.1)
         self.settle()
         fragments.await_conversion(self)
-        return ([self.inspect(*row) for bucket in (BUCKET, SUSPENDING) for row in self.listed(bucket + "/")],
-                [self.ask("GET", BUCKET, **{name: ""}).body for name in SETTINGS]
-                + [self.ask("GET", SUSPENDING, versioning="").body, *self.shown()])
+
+        versions = [self.inspect(*row) for bucket in (BUCKET, SUSPENDING)
+                    for row in self.listed(bucket + "/")]
+        settings = [self.ask("GET", BUCKET, **{name: ""}).body for name in SETTINGS]
+        settings.append(self.ask("GET", SUSPENDING, versioning="").body)
+        return versions, [*settings, *self.shown()]
 
     def left_over(self):
         """Returns complaints about temporary files that remain. An interrupted multipart upload leaves the
@@ -194,7 +198,8 @@ class Versioned:
 
     def judge(self):
         """Checks the store against the ledger, recovers its index, and checks that nothing has changed."""
-        complaints, self.survivors = [], []
+        complaints = []
+        self.survivors = []
         try:
             self.settle()
             state, shown = self.contents()
@@ -205,7 +210,8 @@ class Versioned:
                 recover()
                 new_state, new_shown = self.contents()
                 if (new_state, new_shown) != (state, shown):
-                    before, after = {*state, *shown}, {*new_state, *new_shown}
+                    before = {*state, *shown}
+                    after = {*new_state, *new_shown}
                     complaints.append("the %s differs: it lacks %s, and adds %s" % (
                         name, sorted(before - after, key=str)[:20], sorted(after - before, key=str)[:20]))
         except (AssertionError, OSError) as error:
@@ -215,9 +221,11 @@ class Versioned:
     def row(self, fault, tried, complaints, seed, notes=""):
         history = self.history
         denied = sum(entry[-1] == ledger.DENIED for version in self.ledger for entry in version.log)
-        table.add_row("versions and locks: " + fault, tried, 0 if complaints else tried, history.operations,
-                      history.acknowledged, sum("is lost" in text for text in complaints), len(history.wrong),
-                      0, len(KEYS), seed, "%d versions rebuilt; %d requests denied by locks; %.0f s" % (
+        table.add_row("versions and locks: " + fault, tried, survived=0 if complaints else tried,
+                      operations=history.operations, acknowledged=history.acknowledged,
+                      lost=sum("is lost" in text for text in complaints), wrong=len(history.wrong),
+                      keys=len(KEYS), seed=seed,
+                      notes="%d versions rebuilt; %d requests denied by locks; %.0f s" % (
                           len(self.survivors), denied, time.monotonic() - self.began))
 
 
@@ -236,7 +244,9 @@ class VersionedStore(Versioned, Store):
         self.run_larder("backup", self.backup)
 
     def recoveries(self):
-        return {**({"restore": self.restore_index} if self.backup else {}), **super().recoveries()}
+        if self.backup:
+            return {"restore": self.restore_index, **super().recoveries()}
+        return super().recoveries()
 
     def lose_index(self):
         self.master.kill()

@@ -14,16 +14,19 @@ class VersionedTest(FaultTest):
     def begin(self, store, short, full):
         """Starts the store, and returns the number of rounds."""
         self.addCleanup(store.close, False)
-        self.store, self.rng = store, random.Random(self.seed)
+        self.store = store
+        self.rng = random.Random(self.seed)
         store.begin()
         return int(os.environ.get("FAULTS_ROUNDS") or means.rounds(short, full))
 
     def work(self, load, most=50):
+        """Waits for a random number of acknowledged changes, from 10 to just below `most`."""
         self.assertTrue(load.more(self.rng.randrange(10, most)),
                         "%s\n%s" % (self.store.history.failures[:5], self.store.logs()))
         time.sleep(self.rng.random() * 0.02)
 
     def play(self, name, rounds, fault):
+        """Calls fault() in each round, under load, restarts what has died, and ends with the final check."""
         with self.store.workload(self.seed) as load:
             for number in range(rounds):
                 self.work(load)
