@@ -1,13 +1,12 @@
 """AssumeRoleWithWebIdentity: which tokens the master accepts, and what it says about the others.
 
-start_sso_store() starts a store that trusts the mock `issuer`, and key() runs `larder key` as root. token() returns a
-token for the subject "id-of-ann" with groups=["readwrite"], unless its arguments replace these claims.
-session() exchanges such a token for a temporary access key. With GRANTS, the groups "readonly" and
-"readwrite" get the built-in policies of those names.
+start_sso_store() starts a store that trusts the mock `self.issuer`, and that has the object `self.object`.
+With GRANTS, the groups "readonly" and "readwrite" get the built-in policies of those names.
 
-assert_invalid_token() expects the error InvalidIdentityToken, with the given words, and unmatched() expects a refusal
-because the token gets no policy. abilities() returns "r" if a session may read the test's object, followed by
-"w" if it may write. assert_ended() checks that it may do neither.
+token() returns a token for the subject "id-of-ann" with groups=["readwrite"], unless its arguments replace
+these claims. exchange() returns the master's response to a token, and session() returns an S3 client with
+the resulting temporary access key. abilities() returns "r", "w", "rw" or "", according to whether a client
+may read and write.
 """
 import time
 
@@ -17,7 +16,10 @@ from s3 import S3, text
 from sessions import FORM, policy, statement
 from web_identity import GRANTS, WebIdentityTest, failed_check
 
-TOKEN_MAX = 20000
+TOKEN_MAX = 20000  # in bytes
+POLICY_MAX = 2048
+HOUR = 3600
+DAY = 24 * HOUR
 
 
 def expiration(response):
@@ -25,81 +27,131 @@ def expiration(response):
 
 
 class Quick(WebIdentityTest):
-    def test_a_token_gets_only_its_grants(self):
-        self.start_sso_store("--oidc-policies", "readonly", "--oidc-claim", "roles", "--oidc-audience", "jobs",
-                             "--oidc-subject", "job=writeonly")
-        self.assertEqual(self.abilities(self.session(sub="job", aud="jobs")), "w")
-        # The claim "roles" names the policies, but the store allows only "readonly".
-        session, writing = self.session(roles=["readonly", "readwrite"]), policy(statement("s3:Put*", "*"))
+    def setUp(self):
+        super().setUp()
+        self.start_sso_store("--oidc-policies", "readonly", "--oidc-claim", "roles",
+                             "--oidc-audience", "jobs", "--oidc-subject", "job=writeonly")
+
+    def test_a_listed_subject_gets_its_policy(self):
+        session = self.session(sub="job", aud="jobs")
+        self.assertEqual(self.abilities(session), "w")
+
+    def test_the_claim_grants_only_the_policies_that_the_store_allows(self):
+        session = self.session(roles=["readonly", "readwrite"])
         self.assertEqual(self.ok(session.get(self.object)).body, b"value")
         self.assertEqual(self.abilities(session), "r")
-        self.unmatched(self.token(roles=["readwrite"]))
+
+        response = self.exchange(self.token(roles=["readwrite"]))
+        self.sts_refused(response, 403, "AccessDenied", "--oidc-policies")
+
+    def test_a_wrong_audience_key_or_expiry_is_refused(self):
         self.assert_invalid_token(self.token(roles=["readonly"], aud="another"))
         self.assert_invalid_token(self.token(ec_key("unpublished"), roles=["readonly"]))
         self.sts_refused(self.exchange(self.token(exp=1)), 400, "ExpiredTokenException", "expired")
-        # A session's own policy can only narrow its grants.
-        self.assertEqual(self.abilities(self.session(roles=["readonly"], policy=writing)), "")
-        self.key("end-sessions")
+
+    def test_the_policy_of_a_session_only_narrows_its_grants(self):
+        session = self.session(roles=["readonly"], policy=policy(statement("s3:Put*", "*")))
+        self.assertEqual(self.abilities(session), "")
+
+    def test_end_sessions_revokes_a_session(self):
+        session = self.session(roles=["readonly", "readwrite"])
+        self.assertEqual(self.abilities(session), "r")
+
+        self.key("end-sessions")  # This runs `larder key` as root.
+
         self.assert_ended(session)
 
 
 class Tokens(WebIdentityTest):
     def test_all_algorithms(self):
-        self.issuer.keys = [rsa_key(), *(ec_key(alg, alg) for alg in CURVES)]
+        # Each elliptic curve has its own key, and one RSA key serves all other algorithms.
+        ec_keys = {alg: ec_key(kid=alg, alg=alg) for alg in CURVES}
+        self.issuer.keys = [rsa_key(), *ec_keys.values()]
         self.start_sso_store(*GRANTS)
+
         for alg in ALGORITHMS:
-            key = ec_key(alg, alg) if alg in CURVES else rsa_key()
+            key = ec_keys.get(alg, rsa_key())
             with self.subTest(alg):
                 self.ok(self.exchange(self.token(key, header={"alg": alg})))
+                # The header needs neither the key's ID nor a type.
                 self.ok(self.exchange(self.token(key, header={"alg": alg, "kid": None, "typ": None})))
-        # The algorithm must match the curve of the key.
-        self.assert_invalid_token(self.token(ec_key("ES256", "ES256"), header={"alg": "ES384"}))
 
-    def test_forgeries(self):
+        # The algorithm must match the curve of the key.
+        self.assert_invalid_token(self.token(ec_keys["ES256"], header={"alg": "ES384"}))
+
+    def test_a_change_to_any_part_invalidates_a_token(self):
         self.start_sso_store(*GRANTS)
         claims = self.issuer.claims(groups=["readwrite"])
         for key in self.issuer.keys:
             good = self.token(key, groups=["readonly"])
             self.ok(self.exchange(good))
 
-            # A change to any of the token's three parts invalidates it, and so does a missing signature.
             header, payload, signature = good.split(".")
-            changed = ("B" if signature[0] == "A" else "A") + signature[1:]
-            zeros, other_header = "A" * len(signature), encode({"alg": key.alg})
-            for parts in ((header, payload, changed), (header, payload, signature[:-4]),
-                          (header, payload, zeros),
-                          (header, encode(claims), signature), (other_header, payload, signature)):
-                with self.subTest(parts):
-                    self.assert_invalid_token(".".join(parts), "signature")
+            other_letter = "B" if signature[0] == "A" else "A"
+            forgeries = {
+                "a changed signature": f"{header}.{payload}.{other_letter}{signature[1:]}",
+                "a truncated signature": f"{header}.{payload}.{signature[:-4]}",
+                "a signature of zero bytes": f"{header}.{payload}." + "A" * len(signature),
+                "other claims": f"{header}.{encode(claims)}.{signature}",
+                "another header": encode({"alg": key.alg}) + f".{payload}.{signature}",
+            }
+            for case, forgery in forgeries.items():
+                with self.subTest(case, algorithm=key.alg):
+                    self.assert_invalid_token(forgery, "signature")
+
+            # The signature is missing.
             self.assert_invalid_token(f"{header}.{payload}.")
 
     def test_a_token_cannot_bring_its_own_key(self):
         self.start_sso_store(*GRANTS)
         own = ec_key("unpublished")
         other = self.new_issuer(keys=[own])
-        # Each header includes the signing key, or points to it. "ec" is the ID of a key of the real issuer.
-        for header in ({"jwk": own.jwk}, {"jku": other.url + "/jwks"}, {"x5u": other.url + "/jwks"},
-                       {"kid": other.url + "/jwks"}, {"jwk": own.jwk, "kid": "ec"}):
-            with self.subTest(header):
+        headers = {
+            "it includes the key": {"jwk": own.jwk},
+            "it points to a key set": {"jku": other.url + "/jwks"},
+            "it points to a certificate": {"x5u": other.url + "/jwks"},
+            "its key ID is a URL": {"kid": other.url + "/jwks"},
+            "it includes the key under the ID of a real key": {"jwk": own.jwk, "kid": "ec"},
+        }
+        for case, header in headers.items():
+            with self.subTest(case):
                 self.assert_invalid_token(self.token(own, header=header), "signature")
         self.assert_invalid_token(other.token(groups=["readwrite"]))
         self.assertEqual(other.requests, {})
 
-    def test_unsuitable_keys_in_the_key_set(self):
-        secret, weak = b"a symmetric key that everyone can read" * 2, rsa_key("weak", 1024)
-        encrypting, limited = ec_key("unpublished"), rsa_key()
-        # Beside one good key, the set has a short RSA key, a symmetric key, two malformed entries, a key for
-        # encryption, a key only for RS256, and the short key with leading zeros that make it look long.
-        self.issuer.keys = [ec_key(), weak, {"kty": "oct", "kid": "oct", "k": b64url(secret)}, "text", {},
-                            {**encrypting.jwk, "use": "enc"}, {**limited.jwk, "alg": "RS256"},
-                            {**weak.jwk, "kid": "padded", "n": "AAAA" * 43 + weak.jwk["n"]}]
+    def test_unsuitable_keys_in_the_key_set_verify_nothing(self):
+        secret = b"a symmetric key that everyone can read" * 2
+        short = rsa_key("weak", bits=1024)
+        for_encryption = ec_key("unpublished")
+        only_rs256 = rsa_key()
+        leading_zeros = "AAAA" * 43  # These 129 bytes make the short key look longer than 2,048 bits.
+        self.issuer.keys = [
+            ec_key(),  # This good key signs by default.
+            short,
+            {"kty": "oct", "kid": "oct", "k": b64url(secret)},
+            "text",  # This entry and the next are malformed.
+            {},
+            {**for_encryption.jwk, "use": "enc"},
+            {**only_rs256.jwk, "alg": "RS256"},
+            {**short.jwk, "kid": "padded", "n": leading_zeros + short.jwk["n"]},
+        ]
         self.start_sso_store(*GRANTS)
+
         self.ok(self.exchange(self.token()))
-        self.ok(self.exchange(self.token(limited)))
-        for token in (self.token(weak), self.token(encrypting), self.token(limited, header={"alg": "PS256"}),
-                      mint({"alg": "HS256", "kid": "oct"}, self.issuer.claims(groups=["readwrite"]), secret),
-                      self.token(limited, header={"kid": "oct"}), self.token(weak, header={"kid": "padded"})):
-            self.assert_invalid_token(token)
+        self.ok(self.exchange(self.token(only_rs256)))
+
+        claims = self.issuer.claims(groups=["readwrite"])
+        tokens = {
+            "a short key": self.token(short),
+            "a short key with leading zeros": self.token(short, header={"kid": "padded"}),
+            "a key for encryption": self.token(for_encryption),
+            "another algorithm than the key's": self.token(only_rs256, header={"alg": "PS256"}),
+            "a symmetric key": mint({"alg": "HS256", "kid": "oct"}, claims, secret),
+            "RSA with the ID of the symmetric key": self.token(only_rs256, header={"kid": "oct"}),
+        }
+        for case, token in tokens.items():
+            with self.subTest(case):
+                self.assert_invalid_token(token)
 
     def token_of_size(self, size):
         """Returns a valid token of exactly that size. Base64 skips one length in four, so this pads the
@@ -115,27 +167,31 @@ class Tokens(WebIdentityTest):
 
     def test_parameters(self):
         self.start_sso_store(*GRANTS)
-        token, everything = self.token(), policy(statement("s3:*", "*"))
+        token = self.token()
 
-        # The token must be present, and must not exceed its maximum size.
-        # The longest token also fits together with the longest policy.
-        self.ok(self.exchange(self.token_of_size(TOKEN_MAX), Policy=everything.ljust(2048)))
+        # The longest token fits together with the longest policy.
+        longest_policy = policy(statement("s3:*", "*")).ljust(POLICY_MAX)
+        self.ok(self.exchange(self.token_of_size(TOKEN_MAX), Policy=longest_policy))
+
+        # A longer or missing token is refused.
         self.sts_refused(self.exchange(self.token_of_size(TOKEN_MAX + 1)), 400, "InvalidArgument", "20,000")
-        self.expect(self.exchange("x" * 200000), 400)
+        self.expect(self.exchange("x" * (10 * TOKEN_MAX)), 400)
         for missing in (None, ""):
             self.sts_refused(self.exchange(missing), 400, "InvalidArgument", "WebIdentityToken")
 
         # A session lasts one hour by default, and at most twelve hours.
-        for asked, seconds in ((None, 3600), (900, 900), (86400, 43200)):
+        tolerance = 2  # in seconds
+        for asked, granted in ((None, HOUR), (900, 900), (DAY, 12 * HOUR)):
             before = time.time()
             response = self.ok(self.exchange(token, DurationSeconds=asked, RoleArn="any",
                                              RoleSessionName="any"))
-            self.assertTrue(before - 2 <= expiration(response) - seconds <= time.time() + 2, response)
+            self.assertGreaterEqual(expiration(response), before + granted - tolerance, response)
+            self.assertLessEqual(expiration(response), time.time() + granted + tolerance, response)
         self.assertEqual(text(response, "AssumeRoleWithWebIdentityResult/SubjectFromWebIdentityToken"),
                          "id-of-ann")
 
         # Invalid, unsupported and repeated parameters are refused.
-        for seconds in (899, 366 * 86400, "1h"):
+        for seconds in (899, 366 * DAY, "1h"):
             self.sts_refused(self.exchange(token, DurationSeconds=seconds), 400, "InvalidArgument",
                              "Duration")
         self.sts_refused(self.exchange(token, Policy="{"), 400, "MalformedPolicyDocument")
@@ -149,13 +205,22 @@ class Tokens(WebIdentityTest):
 
     def test_a_refusal_names_the_claims(self):
         self.start_sso_store(*GRANTS)
-        for claims, words in (({"aud": "another", "department": "sales"}, ["another", "department"]),
-                              ({"groups": ["staff", "<&>"]}, ["groups", "staff", "<&>", "id-of-ann"]),
-                              ({"groups": None, "roles": ["readwrite"]}, ["roles"])):
+        # Each case has the token's claims, and the words that the refusal must list.
+        cases = {
+            "a wrong audience": ({"aud": "another", "department": "sales"}, ["another", "department"]),
+            "unknown groups": ({"groups": ["staff", "<&>"]}, ["groups", "staff", "<&>", "id-of-ann"]),
+            "the wrong claim": ({"groups": None, "roles": ["readwrite"]}, ["roles"]),
+        }
+        for case, (claims, words) in cases.items():
             token = self.token(**claims)
-            message = text(self.expect(self.exchange(token), 400, 403), "Error/Message")
+            response = self.expect(self.exchange(token), 400, 403)
+            message = text(response, "Error/Message")
+
+            # The message first names the failed check, and then lists the claims.
+            listed_claims = message.removeprefix(failed_check(message))
             for word in words:
-                # The message first names the failed check, and then lists the claims.
-                self.assertIn(word, message.removeprefix(failed_check(message)))
-            # Neither the message nor the log has the token's signature.
-            self.assertNotIn(token.rpartition(".")[2], self.master.log_text() + message)
+                self.assertIn(word, listed_claims, case)
+
+            _, _, signature = token.split(".")
+            self.assertNotIn(signature, message, case)
+            self.assertNotIn(signature, self.master.log_text(), case)

@@ -1,15 +1,17 @@
 """How the master reads the issuer's documents, follows its keys, and bears its outages.
 
-start_sso_store() starts a store that trusts the mock `issuer`, and key() runs `larder key` as root. token() returns a
-token for the subject "id-of-ann" with groups=["readwrite"], unless its arguments replace these claims.
-session() exchanges such a token for a temporary access key. With GRANTS, the groups "readonly" and
-"readwrite" get the built-in policies of those names. exchange() returns the raw response to a token, and
-restart() starts the master again with only the given options for single sign-on. abilities() returns "rw" if
-a client may read and write.
+The issuer is a mock OpenID Connect provider. Its discovery document points to its key set at /jwks, and
+`issuer.requests` counts its requests by path. start_sso_store() starts a store that trusts `self.issuer`, and
+restart() starts the master again with only the given options for single sign-on.
+
+token() returns a token that may read and write under the options GRANTS. exchange() returns the master's
+response to a token, and session() returns an S3 client with a temporary access key. abilities() returns "rw"
+if a client may read and write.
 """
 import os
 import time
 from concurrent.futures import ThreadPoolExecutor
+from typing import NamedTuple
 
 from certificates import Authority
 from command_runner import ANY
@@ -22,6 +24,12 @@ from waiting import wait_for
 from web_identity import GRANTS, WebIdentityTest
 
 FETCH_INTERVAL = 5  # The master fetches the keys at most once in this many seconds.
+
+
+class Fault(NamedTuple):
+    discovery: dict | None = None  # These members replace those of the discovery document.
+    responses: dict | None = None  # This maps a path to the status, headers and body that it gets instead.
+    message: str = ""  # The master's refusal contains this text.
 
 
 class IssuerTest(WebIdentityTest):
@@ -39,7 +47,7 @@ class IssuerTest(WebIdentityTest):
 
 
 class Discovery(IssuerTest):
-    def test_an_untrusted_certificate(self):
+    def test_an_issuer_with_an_untrusted_certificate_gets_no_request(self):
         # The master first trusts an unrelated CA, and then only the system's CAs.
         self.start_sso_store(*GRANTS, "--oidc-ca", Authority().cert)
         self.assert_unavailable("certificate")
@@ -57,7 +65,7 @@ class Discovery(IssuerTest):
         self.cluster.start_master()
         self.await_accepted(self.token())
 
-    def test_unacceptable_documents(self):
+    def test_an_unacceptable_document_makes_the_issuer_unusable(self):
         self.start_sso_store(*GRANTS)
         self.ok(self.exchange(self.token()))
 
@@ -65,34 +73,44 @@ class Discovery(IssuerTest):
         # This key set has the right keys, but is too large.
         padded = {"keys": [key.jwk for key in self.issuer.keys], "pad": "x" * (8 << 20)}
 
-        # Each case has changes to the discovery document, replaced responses, and a word of the refusal.
-        for discovery, responses, word in (
-                ({"issuer": other.url, "jwks_uri": other.url + "/jwks"}, {}, other.url),
-                ({"issuer": None}, {}, "issuer"),
-                ({"jwks_uri": other.url.replace("https:", "http:") + "/jwks"}, {}, "https"),
-                ({"jwks_uri": None}, {}, "jwks_uri"),
-                ({}, {DISCOVERY: (200, {}, b"<html>")}, ""),
-                ({}, {DISCOVERY: (302, {"Location": other.url + DISCOVERY}, b"")}, "302"),
-                ({}, {"/jwks": (404, {}, b"")}, "404"),
-                ({}, {"/jwks": (200, {}, {"keys": []})}, "key"),
-                ({}, {"/jwks": (200, {}, padded)}, "")):
-            with self.subTest(discovery=discovery, responses=str(responses)[:80]):
-                self.issuer.discovery, self.issuer.responses = discovery, responses
+        faults = {
+            "the document names another issuer":
+                Fault(discovery={"issuer": other.url, "jwks_uri": other.url + "/jwks"}, message=other.url),
+            "the document names no issuer": Fault(discovery={"issuer": None}, message="issuer"),
+            "the key set has no TLS":
+                Fault(discovery={"jwks_uri": other.url.replace("https:", "http:") + "/jwks"},
+                      message="https"),
+            "the document names no key set": Fault(discovery={"jwks_uri": None}, message="jwks_uri"),
+            "the document is not JSON": Fault(responses={DISCOVERY: (200, {}, b"<html>")}),
+            "a redirect":
+                Fault(responses={DISCOVERY: (302, {"Location": other.url + DISCOVERY}, b"")}, message="302"),
+            "the key set is missing": Fault(responses={"/jwks": (404, {}, b"")}, message="404"),
+            "the key set is empty": Fault(responses={"/jwks": (200, {}, {"keys": []})}, message="key"),
+            "the key set is too large": Fault(responses={"/jwks": (200, {}, padded)}),
+        }
+        for case, fault in faults.items():
+            with self.subTest(case):
+                self.issuer.discovery = fault.discovery or {}
+                self.issuer.responses = fault.responses or {}
                 self.restart(*self.issuer.options(*GRANTS))
-                self.assert_unavailable(word)
+                self.assert_unavailable(fault.message)
 
         # The master has never contacted the other issuer.
         self.assertEqual(other.requests, {})
 
-    def test_issuers_with_a_path(self):
-        # --oidc-issuer may also be the URL of the discovery document, and the issuer's path may end in a
-        # slash.
+    def test_the_option_may_be_the_url_of_the_discovery_document(self):
         self.issuer = self.new_issuer(path="/realms/main")
         self.start_sso_store(*GRANTS, "--oidc-issuer", self.issuer.url + DISCOVERY)
+
         self.ok(self.exchange(self.token()))
-        self.assert_invalid_token(self.token(iss=self.issuer.url.replace("main", "other")), "issuer")
+        other_realm = self.issuer.url.replace("main", "other")
+        self.assert_invalid_token(self.token(iss=other_realm), "issuer")
+
+    def test_the_path_of_the_issuer_may_end_with_a_slash(self):
         self.issuer = self.new_issuer(path="/application/o/larder/")
-        for url in (self.issuer.url, self.issuer.url[:-1] + DISCOVERY):
+        self.start_sso_store(*GRANTS)
+
+        for url in (self.issuer.url, self.issuer.url.removesuffix("/") + DISCOVERY):
             self.restart(*self.issuer.options(*GRANTS, "--oidc-issuer", url))
             self.ok(self.exchange(self.token()))
 
@@ -101,7 +119,9 @@ class Rotation(IssuerTest):
     def test_a_new_key_is_found_during_a_flood(self):
         began = time.monotonic()
         self.start_sso_store(*GRANTS)
-        old, session = self.token(), self.session()
+        old = self.token()
+        session = self.session()
+        # Tokens with a known key must cause no fetch, which the count below checks too.
         for _ in range(20):
             self.ok(self.exchange(old))
 
@@ -111,6 +131,7 @@ class Rotation(IssuerTest):
         new = self.token()
         with ThreadPoolExecutor(len(flood)) as pool:
             def is_accepted():
+                """Sends the whole flood at once, and then tries the token with the new key."""
                 list(pool.map(self.assert_invalid_token, flood))
                 return self.exchange(new).status == 200
             wait_for("the master accepts the new key", is_accepted, every=0.25)
@@ -127,32 +148,44 @@ class Rotation(IssuerTest):
 
 
 class Outages(IssuerTest):
-    def test_an_issuer_that_is_down_at_the_start(self):
+    def test_an_issuer_that_is_down_at_the_start_is_reported_until_it_recovers(self):
         self.issuer.down = True
         self.start_sso_store(*GRANTS)
         self.assert_unavailable("503")
         wait_for("larder status reports the issuer", self.is_reported, every=0.25)
+
         self.issuer.down = False
         wait_for("the warning disappears", lambda: not self.is_reported(), every=0.5)
         self.ok(self.exchange(self.token()))
 
-    def test_a_hanging_issuer(self):
+    def test_a_hanging_issuer_delays_only_tokens_with_an_unknown_key(self):
         self.start_sso_store(*GRANTS)
         # The master already has the key of `cached`, but must fetch the key of `unknown`.
-        session, cached, unknown = self.session(), self.token(), self.token(ec_key("next"))
+        cached = self.token()
+        unknown = self.token(ec_key("next"))
+        session = self.session()
 
         self.issuer.hang()
-        with ThreadPoolExecutor(40) as pool:
+        clients = 40
+        with ThreadPoolExecutor(clients) as pool:
             def others_overtake():
-                """A master that made the others wait would respond to them only after the fetch."""
-                before = self.issuer.requests.total()
-                waiting = [pool.submit(self.exchange, unknown) for _ in range(40)]
-                wait_for("the master fetches or responds", lambda: (
-                    self.issuer.requests.total() > before or all(request.done() for request in waiting)))
+                """Returns whether other requests complete while tokens still wait for the issuer. A master
+                that made the others wait would respond to them only after the fetch."""
+                requests_before = self.issuer.requests.total()
+                waiting = [pool.submit(self.exchange, unknown) for _ in range(clients)]
+
+                def all_done():
+                    return all(request.done() for request in waiting)
+
+                # Within FETCH_INTERVAL of its last fetch, the master responds without fetching again.
+                wait_for("the master fetches or responds",
+                         lambda: self.issuer.requests.total() > requests_before or all_done())
                 self.ok(self.exchange(cached))
-                self.assertEqual((self.abilities(session), self.abilities(self.s3)), ("rw", "rw"))
-                self.key("list")
-                return not all(request.done() for request in waiting)
+                self.assertEqual(self.abilities(session), "rw")
+                self.assertEqual(self.abilities(self.s3), "rw")  # This is root's client.
+                self.key("list")  # This runs `larder key list`.
+                return not all_done()
+
             wait_for("other requests overtake those that wait", others_overtake, every=1)
 
             # The status reports the outage, and tokens with a known key still work.

@@ -5,6 +5,7 @@ requests to another master. A token gets the policies that its groups name, by d
 `larder key` as root at `self.master`. abilities() returns "r" if a session may read the test's object,
 followed by "w" if it may write. assert_ended() checks that it may do neither.
 """
+import itertools
 import json
 import pathlib
 
@@ -19,36 +20,43 @@ from waiting import wait_for
 from web_identity import GRANTS, ConsoleClient, WebIdentityTest
 
 EARLIER = "bcd1197c"  # 1.3.0
-EVERYTHING, READING = policy(statement("s3:*", "*")), policy(statement("s3:GetObject", "*"))
+EVERYTHING = policy(statement("s3:*", "*"))
+READING = policy(statement("s3:GetObject", "*"))
 
 
-class SeveralTest(WebIdentityTest):
+class TwoMastersTest(WebIdentityTest):
+    def setUp(self):
+        super().setUp()
+        self.issuer.person["groups"] = ["team"]  # This person signs in through ConsoleClient.
+
     def check_everywhere(self, masters, keys):
-        """Each master issues a session, and gets a request for each key from each session."""
-        def status(s3, method, key):
+        """Checks that all masters treat each other's sessions alike, for each of the keys. Returns one
+        session from each master, which may only read."""
+        def status(client, method, key):
             """A follower that learns of a change during the request asks the client to try again."""
             def attempt():
-                response = s3.request(method, key, b"value" if method == "PUT" else None)
+                response = client.request(method, key, b"value" if method == "PUT" else None)
                 return response.status != 503 and response.status
             return wait_for("the master decides", attempt)
 
-        def everywhere(sessions):
-            return [session.but(port=endpoint_of(master).port) for session in sessions for master in masters]
+        def assert_statuses(sessions, put, get):
+            """Sends a PUT and a GET from each session, to each master, for each key."""
+            for method, expected in (("PUT", put), ("GET", get)):
+                for session, master, key in itertools.product(sessions, masters, keys):
+                    client = session.but(port=endpoint_of(master).port)
+                    self.assertEqual(status(client, method, key), expected, f"{method} {master.url}{key}")
 
-        def statuses(sessions):
-            """Returns the set of statuses of the PUTs, and that of the GETs, over all masters and keys."""
-            return [{status(session, method, key) for session in everywhere(sessions) for key in keys}
-                    for method in ("PUT", "GET")]
-
-        # Every master accepts the sessions that the others have issued.
+        # Every master accepts the sessions that the others have issued, through STS or for the console.
         self.key("policy", "set", "team", "-", data=EVERYTHING)
         sessions = [self.session(master, groups=["team"]) for master in masters]
         sessions.append(ConsoleClient(masters[-1], self.secret, self.issuer).sign_in())
-        self.assertEqual(statuses(sessions), [{200}, {200}])
-        self.assertEqual(statuses([self.session(groups=["team"], policy=READING)]), [{403}, {200}])
+        assert_statuses(sessions, put=200, get=200)
 
-        # One session uploads in every way through another master.
-        session = everywhere(sessions[:1])[-1]
+        # Every master applies a session's own policy.
+        assert_statuses([self.session(groups=["team"], policy=READING)], put=403, get=200)
+
+        # The first master's session uploads in every way through the last master.
+        session = sessions[0].but(port=endpoint_of(masters[-1]).port)
         for key in keys:
             self.ok(session.put(key, PART))
             self.assertEqual(self.ok(session.get(key, expires=600)).body, PART)
@@ -58,28 +66,27 @@ class SeveralTest(WebIdentityTest):
             self.ok(session.complete(key, upload, [b"part"]))
             self.assert_object(key, b"part")
 
-        # A changed policy, and `end-sessions` at any master, take effect everywhere.
+        # A changed policy takes effect everywhere.
         self.key("policy", "set", "team", "-", data=READING)
-        self.assertEqual(statuses(sessions), [{403}, {200}])
-        for self.master in masters:
+        assert_statuses(sessions, put=403, get=200)
+
+        # So does `end-sessions` at any master, and later sessions work.
+        for master in masters:
+            self.master = master  # key() sends its command there.
             self.key("end-sessions")
-            self.assertEqual(statuses(sessions), [{403}, {403}])
-            sessions = [self.session(master, groups=["team"]) for master in masters]
-            self.assertEqual(statuses(sessions), [{403}, {200}])
+            assert_statuses(sessions, put=403, get=403)
+            sessions = [self.session(issuing, groups=["team"]) for issuing in masters]
+            assert_statuses(sessions, put=403, get=200)
         return sessions
 
-    def setUp(self):
-        super().setUp()
-        self.issuer.person["groups"] = ["team"]  # This person signs in through ConsoleClient.
 
-
-class SeveralMasters(SeveralTest, MastersTest):
+class SeveralMasters(TwoMastersTest, MastersTest):
     cluster_class = S3Masters
 
-    def test_followers_and_a_failover(self):
+    def test_a_session_works_on_a_follower_and_survives_a_failover(self):
         cluster = self.new_masters(masters=2, **self.options("--oidc-policies", "team"))
         follower = cluster.only_follower()
-        leader, = set(cluster.masters) - {follower}
+        [leader] = set(cluster.masters) - {follower}
         self.store_sample_object(leader)
         session = self.check_everywhere([leader, follower], [self.object])[0]
         leader.stop()
@@ -89,8 +96,8 @@ class SeveralMasters(SeveralTest, MastersTest):
         self.assertEqual(self.abilities(session.but(port=endpoint_of(follower).port)), "r")
 
 
-class SeveralShards(SeveralTest, ShardsTest):
-    def test_every_shard(self):
+class SeveralShards(TwoMastersTest, ShardsTest):
+    def test_a_session_works_on_every_shard(self):
         options = self.options("--oidc-policies", "team")
         shared = options.pop("master_options")
         store = self.new_store(Guarded, **with_endpoint(*shared, **options))
@@ -103,7 +110,7 @@ class SeveralShards(SeveralTest, ShardsTest):
 
 
 class EarlierRelease(WebIdentityTest):
-    def run_release(self, programs, *oidc_options):
+    def restart_master_from(self, programs, *oidc_options):
         self.master.stop()
         self.master.argv = from_release(programs, self.cluster.new_master(
             ["--s3", str(self.s3.port), *self.security, *oidc_options]).argv)
@@ -115,32 +122,45 @@ class EarlierRelease(WebIdentityTest):
         session = self.session()
         self.key("policy", "set", "team", "-", data=READING)
         self.key("add", "ann", "--policy", "team", "--import-secret", "-", data="the-secret-of-ann")
-        ann, listed = S3(self.s3.port, ("ann", "the-secret-of-ann")), self.key("list", "--json")
+        ann = S3(self.s3.port, ("ann", "the-secret-of-ann"))
+        listed = self.key("list", "--json")
         policies = self.key("policy", "list", "--json")
         self.assertEqual(sorted(key["access_key"] for key in json.loads(listed)), ["ann", "root"])
 
         # The earlier release refuses the session, and its edits keep what it does not know.
-        self.run_release(earlier)
+        self.restart_master_from(earlier)
         self.assert_ended(session)
         self.assertEqual(self.abilities(ann), "r")
         self.assertEqual(self.key("list", "--json", programs=earlier), listed)
         self.key("add", "later", programs=earlier)
         self.key("remove", "later", programs=earlier)
 
-        self.run_release(BIN, *self.issuer.options(*GRANTS))
-        self.assertEqual((self.abilities(session), self.abilities(ann)), ("rw", "r"))
-        self.assertEqual((self.key("list", "--json"), self.key("policy", "list", "--json")),
-                         (listed, policies))
+        self.restart_master_from(BIN, *self.issuer.options(*GRANTS))
+        self.assertEqual(self.abilities(session), "rw")
+        self.assertEqual(self.abilities(ann), "r")
+        self.assertEqual(self.key("list", "--json"), listed)
+        self.assertEqual(self.key("policy", "list", "--json"), policies)
 
     def observe(self):
         """Returns the results of various STS requests, and the listings of access keys and policies."""
         anonymous = S3(self.s3.port)
-        responses = [exchange(self.s3.port, self.token()), assume_role(anonymous), anonymous.post("/", b"other"),
-                     assume_role(self.s3, Action="AssumeRoleWithWebIdentity"), assume_role(self.s3, RoleArn="x" * 16384),
-                     assume_role(self.s3, WebIdentityToken="x"), assume_role(self.s3)]
-        return ([(response.status, text(response, "Error/Code") or text(response, "Code"))
-                 for response in responses],
-                self.key("list", "--json"), self.key("policy", "list", "--json"))
+        responses = {
+            "a token": exchange(self.s3.port, self.token()),
+            "AssumeRole without a signature": assume_role(anonymous),
+            "a POST that is not for STS": anonymous.post("/", b"other"),
+            "a signed request without a token": assume_role(self.s3, Action="AssumeRoleWithWebIdentity"),
+            "an oversized AssumeRole": assume_role(self.s3, RoleArn="x" * 16384),
+            "AssumeRole with a token": assume_role(self.s3, WebIdentityToken="x"),
+            "a valid AssumeRole": assume_role(self.s3),
+        }
+
+        observed = {}
+        for case, response in responses.items():
+            # STS and S3 have their error codes at different places in the XML.
+            observed[case] = (response.status, text(response, "Error/Code") or text(response, "Code"))
+        observed["access keys"] = self.key("list", "--json")
+        observed["policies"] = self.key("policy", "list", "--json")
+        return observed
 
     def has_libjose(self):
         """Returns whether the master has loaded the library that verifies tokens."""
@@ -153,10 +173,13 @@ class EarlierRelease(WebIdentityTest):
         self.store_sample_object(self.cluster.master)
         observed = self.observe()
         self.assertFalse(self.has_libjose())
-        self.expect(ConsoleClient(self.master, self.secret, None).request("GET", "/admin/oidc"), 404)
+        console = ConsoleClient(self.master, self.secret, issuer=None)
+        self.expect(console.request("GET", "/admin/oidc"), 404)
 
-        self.run_release(earlier)
+        self.restart_master_from(earlier)
         self.assertEqual(observed, self.observe())
-        self.run_release(BIN, *self.issuer.options(*GRANTS))
+
+        # With an issuer, the library is loaded, so has_libjose() can detect it.
+        self.restart_master_from(BIN, *self.issuer.options(*GRANTS))
         self.session()
         self.assertTrue(self.has_libjose())
