@@ -363,12 +363,16 @@ class ToolTest(ClusterTest):
             ["get", "/a"],
             ["backup", self.cluster.path("b")],
             ["put", "/a", large_file],
-            ["bench", "--count", "1", self.cluster.url],
         ]
         for command in commands:
             with self.subTest(command[0]):
                 refusal = self.cluster.run_larder(*command, exit_status=1)
                 self.assertIn("LARDER_ACCESS_KEY", refusal.stderr)
+
+    def test_the_report_of_a_bench_without_credentials_names_the_variable_to_set(self):
+        report = self.cluster.run_larder("bench", "--count", "1", self.cluster.url, exit_status=1)
+
+        self.assertIn("LARDER_ACCESS_KEY", report.stdout)
 
     def test_a_listing_outside_the_prefix_is_explained(self):
         refusal = run_as(self.cluster, "app", "ls", exit_status=1)

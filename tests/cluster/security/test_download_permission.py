@@ -10,14 +10,22 @@ from s3 import S3Test, endpoint_of, texts, with_endpoint
 from shards import Shards
 from waiting import wait_for
 
-ROOT, CDN, APP = ("root", "secret-1"), ("cdn", "secret-2"), ("app", "secret-3")
-ACCOUNTS = "%s %s admin\n%s %s download /media/\n%s %s read,write /app/\n" % (*ROOT, *CDN, *APP)
+ROOT = ("root", "secret-1")
+CDN = ("cdn", "secret-2")
+APP = ("app", "secret-3")
+ANONYMOUS = None
+ACCOUNTS = """root secret-1 admin
+cdn secret-2 download /media/
+app secret-3 read,write /app/
+"""
 
 
 class GuardedShards(Shards):
+    """Reads the admin pages as ROOT."""
+
     def admin(self, path, server=None):
-        answer = self.client.request("GET", (server or self).url + path, None, basic(":".join(ROOT)))
-        return json.loads(answer.body)
+        response = self.client.request("GET", (server or self).url + path, None, basic(":".join(ROOT)))
+        return json.loads(response.body)
 
 
 class DownloadPermissionTest(S3Test):
@@ -30,10 +38,11 @@ class DownloadPermissionTest(S3Test):
         cls.cluster.join(options)
 
     def setUp(self):
-        self.root, self.cdn, self.app = (endpoint_of(self.cluster.master, account=account)
-                                         for account in (ROOT, CDN, APP))
+        self.root = endpoint_of(self.cluster.master, account=ROOT)
+        self.cdn = endpoint_of(self.cluster.master, account=CDN)
+        self.app = endpoint_of(self.cluster.master, account=APP)
 
-    def fill(self, bucket):
+    def store_on_each_shard(self, bucket):
         """Stores one object on each shard, and returns their keys."""
         self.ok(self.root.put(bucket))
         keys = [self.cluster.key_of(shard, bucket + "/k") for shard in self.cluster.running_masters()]
@@ -55,19 +64,25 @@ class DownloadPermissionTest(S3Test):
             return self.cluster.client.request("GET", url, follow=False).status
         wait_for("the masters have reloaded", lambda: all(status_at(url) in statuses for url in urls))
 
-    def test_download_allows_no_listing(self):
-        keys = self.fill("/media")
+    def test_download_allows_every_kind_of_read_but_nothing_else(self):
+        keys = self.store_on_each_shard("/media")
 
-        # The account can read objects in every way, and can check that the bucket exists.
         for key in keys:
-            for answer in (self.native(CDN, "GET", key), self.native(CDN, "GET", key + "?relay"),
-                           self.cdn.get(key), self.cdn.get(key, expires=60)):
-                self.assertEqual(self.ok(answer).body, b"data")
-            for answer in (self.native(CDN, "HEAD", key), self.cdn.head(key), self.cdn.get(key, tagging=""),
-                           self.cdn.get(key, {"x-amz-object-attributes": "ETag"}, attributes="")):
-                self.ok(answer)
-            done = self.cluster.run_larder("get", key, "--credentials", file_with(" ".join(CDN)))
-            self.assertEqual((done.stdout_bytes, done.stderr), (b"data", ""))
+            self.assertEqual(self.ok(self.native(CDN, "GET", key)).body, b"data")
+            self.assertEqual(self.ok(self.native(CDN, "GET", key + "?relay")).body, b"data")
+            self.ok(self.native(CDN, "HEAD", key))
+
+            self.assertEqual(self.ok(self.cdn.get(key)).body, b"data")
+            self.assertEqual(self.ok(self.cdn.get(key, expires=60)).body, b"data")  # a presigned URL
+            self.ok(self.cdn.head(key))
+            self.ok(self.cdn.get(key, tagging=""))
+            self.ok(self.cdn.get(key, {"x-amz-object-attributes": "ETag"}, attributes=""))
+
+            download = self.cluster.run_larder("get", key, "--credentials", file_with(" ".join(CDN)))
+            self.assertEqual(download.stdout_bytes, b"data")
+            self.assertEqual(download.stderr, "")
+
+        # The account can check that the bucket exists, but does not find it in the list of buckets.
         self.ok(self.cdn.head("/media"))
         self.ok(self.cdn.get("/media", location=""))
         self.assertNotIn("media", texts(self.cdn.get("/"), "Buckets/Bucket/Name"))
@@ -77,14 +92,23 @@ class DownloadPermissionTest(S3Test):
         for query in ("list", "list&sizes", "unlinked", "watch", "record"):
             self.assertIn(b"only download", self.expect(self.native(CDN, "GET", key + "?" + query), 403).body)
         self.expect(self.native(CDN, "DELETE", key), 403)
-        for answer in (self.cdn.get("/media"), self.cdn.get("/media", **{"list-type": 2}),
-                       self.cdn.get("/media", versions=""), self.cdn.get("/media", uploads=""),
-                       self.cdn.get("/media", expires=60), self.cdn.get(key, uploadId="1"),
-                       self.cdn.put(key, b""), self.cdn.delete(key), self.cdn.get("/app/k")):
-            self.assert_s3_error(answer, 403, "AccessDenied")
+        s3_responses = {
+            "ListObjects": self.cdn.get("/media"),
+            "ListObjectsV2": self.cdn.get("/media", list_type=2),
+            "ListObjectVersions": self.cdn.get("/media", versions=""),
+            "ListMultipartUploads": self.cdn.get("/media", uploads=""),
+            "a presigned listing": self.cdn.get("/media", expires=60),
+            "ListParts": self.cdn.get(key, uploadId="1"),
+            "PutObject": self.cdn.put(key, b""),
+            "DeleteObject": self.cdn.delete(key),
+            "a read in another bucket": self.cdn.get("/app/k"),
+        }
+        for request, response in s3_responses.items():
+            with self.subTest(request):
+                self.assert_s3_error(response, 403, "AccessDenied")
 
     def test_accounts_share_public_reads_but_not_writes(self):
-        keys = self.fill("/public")
+        keys = self.store_on_each_shard("/public")
         self.ok(self.app.put("/app"))
         self.assert_s3_error(self.app.get(keys[0]), 403, "AccessDenied")
 
@@ -92,12 +116,13 @@ class DownloadPermissionTest(S3Test):
         self.change_public_access("add", "anonymous", "--bucket", "public")
         self.wait_until_all_shards_return((200, 302, 307), keys[0])
         for number, key in enumerate(keys):
-            for answer in (self.app.get(key), self.native(APP, "GET", key), self.native(None, "GET", key)):
-                self.assertEqual(self.ok(answer).body, b"data")
+            self.assertEqual(self.ok(self.app.get(key)).body, b"data")
+            self.assertEqual(self.ok(self.native(APP, "GET", key)).body, b"data")
+            self.assertEqual(self.ok(self.native(ANONYMOUS, "GET", key)).body, b"data")
             self.ok(self.app.copy(key, "/app/s3-copy"))
             self.expect(self.native(APP, "PUT", "/app/copy%d?from=%s" % (number, key)), 201)
         self.assert_s3_error(self.app.get("/public"), 403, "AccessDenied")
-        self.expect(self.native(None, "GET", "/public/?list"), 401)
+        self.expect(self.native(ANONYMOUS, "GET", "/public/?list"), 401)
         self.assertEqual(texts(self.app.get("/"), "Buckets/Bucket/Name"), ["app"])
 
         # Public listings apply to every account too, but public writes do not.

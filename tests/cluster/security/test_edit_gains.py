@@ -4,10 +4,9 @@ MinIO's client mc or the credentials file. `larder key show` and the reported ga
 A "use" is a kind of request, such as "list" or "read"; see try_requests(). A gain is a use in a bucket that
 the access key may make in some folder after the edit, but could not make there before.
 
-run_key() takes the arguments of `larder key` as a shell would, with two abbreviations:
-
-    $NAME    the name of the access key under test, which its group and its policy share
-    <POLICY  sends POLICIES["POLICY"] to the standard input
+run_key() splits its text into the arguments of `larder key`, and replaces $NAME with the name of the access
+key under test, which its group and its policy share. As in a shell, "<view" sends POLICIES["view"] to the
+standard input.
 """
 import contextlib
 import html.parser
@@ -22,7 +21,9 @@ from harness import build_release, fetch
 from sessions import policy, statement
 from supervised import Endpoint, ServerTest
 
-SECRET, BUCKETS, FOLDERS = "the-secret-of-all", ("photos", "payroll"), ("2030/", "other/")
+SECRET = "the-secret-of-all"
+BUCKETS = ("photos", "payroll")
+FOLDERS = ("2030/", "other/")
 VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
 RELEASE_1_6 = "dd3da6e7"  # This is a commit of release 1.6.0.
 
@@ -33,6 +34,7 @@ READONLY_POLICY_USES = ["read", "read_versions"]
 
 
 def allow(actions, resource):
+    """Returns a policy whose Sid has characters that HTML and URLs must escape."""
     return policy(statement(["s3:" + action for action in actions.split()], "arn:aws:s3:::" + resource,
                             Sid="it's <b>&amp; \u200b+%41"))
 
@@ -64,7 +66,8 @@ class Form(html.parser.HTMLParser):
     def handle_starttag(self, tag, attrs):
         attrs = dict(attrs)
         if tag == "form":
-            self.action, self.fields = attrs["action"], {}
+            self.action = attrs["action"]
+            self.fields = {}
         elif tag == "select":
             self.select = attrs["name"]
         elif tag == "option" and ("selected" in attrs or self.select not in self.fields):
@@ -78,9 +81,13 @@ class Form(html.parser.HTMLParser):
 
 
 class GainsTest(ServerTest):
+    """Each test has a `store` with the versioned BUCKETS, and the policies "view", "view-all" and "hide".
+    $NAME is "ann" until set_up_new_key() or case() chooses a new name."""
+
     def setUp(self):
         super().setUp()
-        self.name, self.cases = "ann", 0
+        self.name = "ann"
+        self.cases = 0
         self.store = self.local_machine(tls=True)
         self.store.start("disk", *Secret().options, "--root-user", "root",
                          env=["LARDER_ROOT_PASSWORD=" + SECRET])
@@ -105,7 +112,8 @@ class GainsTest(ServerTest):
 
     def try_requests(self):
         """Returns the bucket, use and folder of each request that the access key may send."""
-        user, allowed = Endpoint(self.root.url, (self.name, SECRET)), set()
+        user = Endpoint(self.root.url, (self.name, SECRET))
+        allowed = set()
         for bucket in BUCKETS:
             configured = user.put("/" + bucket, VERSIONING, versioning="")
             for folder in FOLDERS:
@@ -117,21 +125,22 @@ class GainsTest(ServerTest):
                              "read_versions": user.get(path, versionId="null"),
                              "destroy_versions": user.delete(path, versionId="null"),
                              "configure": configured}
-                self.assertLessEqual({response.status for response in responses.values()},
-                                     {200, 204, 403, 404})
-                allowed |= {(bucket, use, folder)
-                            for use, response in responses.items() if response.status != 403}
+                for use, response in responses.items():
+                    self.expect(response, 200, 204, 403, 404)
+                    if response.status != 403:
+                        allowed.add((bucket, use, folder))
         return allowed
 
-    def observe(self):
+    def try_requests_and_check_show(self):
         """Works like try_requests(), and checks that `key show` agrees."""
         shown = {row.pop("bucket"): row for row in self.run_key("show $NAME --json").json()["buckets"]}
         allowed = self.try_requests()
 
         for bucket in BUCKETS:
             for use, extent in shown[bucket].items():
-                folders = sum((bucket, use, folder) in allowed for folder in FOLDERS)
-                self.assertEqual(extent, ("no", "partly", "yes")[folders], (bucket, use))
+                folders = [folder for folder in FOLDERS if (bucket, use, folder) in allowed]
+                extent_for_folder_count = {0: "no", 1: "partly", len(FOLDERS): "yes"}
+                self.assertEqual(extent, extent_for_folder_count[len(folders)], (bucket, use))
         return allowed
 
     def set_up_new_key(self, setup):
@@ -146,19 +155,20 @@ class GainsTest(ServerTest):
         """Sets up a new access key, and checks that the edit in the `with` block gains exactly `gains`, which
         has the uses for each bucket. Yields the result of try_requests() before the edit."""
         self.set_up_new_key(setup)
-        before = self.observe()
+        before = self.try_requests_and_check_show()
 
         with self.subTest(title):
             yield before
 
-            gained = {(bucket, use) for bucket, use, _ in self.observe() - before}
+            gained = {(bucket, use) for bucket, use, _ in self.try_requests_and_check_show() - before}
             self.assertEqual(gained, {(bucket, use) for bucket, uses in gains.items() for use in uses})
 
 
 class Edits(GainsTest):
     def edit(self, command, *, reports):
         """Runs `larder key`, and checks the lines "in ...", which report the gains."""
-        self.assertEqual(re.findall(r"(?m)^  in (.*)", self.run_key(command).output), reports)
+        messages = self.run_key(command).stderr
+        self.assertEqual(re.findall(r"(?m)^  in (.*)", messages), reports)
 
     def test_the_command_names_each_gain(self):
         with self.case("a policy replaces the list of buckets", LIMITED_TO_PHOTOS,
@@ -202,7 +212,9 @@ class Edits(GainsTest):
 
     def test_the_console_asks_before_it_drops_a_limit(self):
         admin = self.sign_in()
-        key_page, group_page, policy_page = "/access-keys?edit=", "/group?name=", "/policy?name="
+        key_page = "/access-keys?edit="
+        group_page = "/group?name="
+        policy_page = "/policy?name="
 
         def submit(page, changes):
             """Sends the form for $NAME, with these changes to its fields."""
@@ -274,8 +286,8 @@ class Edits(GainsTest):
                                 question="ALL buckets: read", unchanged=before)
 
         # That document has passed through the question's form unchanged, despite its odd Sid.
-        self.assertEqual(self.run_key("policy show $NAME").output,
-                         self.run_key("policy show view-all").output)
+        self.assertEqual(self.run_key("policy show $NAME").stdout,
+                         self.run_key("policy show view-all").stdout)
 
     def test_an_edit_with_mc_gains_only_what_it_asks_for(self):
         def send(command, body=b"", **query):
@@ -334,10 +346,11 @@ class ReportsAndWarnings(GainsTest):
                         "add cy --policy view,view-all"):
             self.run_key(command)
 
-        edit = self.run_key("policy set view - <view-all").output
+        edit = self.run_key("policy set view - <view-all")
 
-        self.assertIn("New access for 3 users:\n  in ALL buckets: read\n", edit)
-        self.assertEqual(edit.count("buckets"), 1)
+        self.assertIn("New access for 3 users:\n  in ALL buckets: read\n", edit.stderr)
+        self.assertEqual(edit.stderr.count("buckets"), 1)
+        self.assertNotIn("buckets", edit.stdout)
 
     def test_a_gain_is_named_before_anyone_can_use_it(self):
         disable_key = "add $NAME --update --status disabled"
@@ -373,6 +386,7 @@ class ReportsAndWarnings(GainsTest):
                       self.run_key("add anonymous --update --bucket payroll").stderr)
 
     def test_powers_over_the_store_are_named(self):
+        # The permission "keys" manages access keys only if no prefix limits it.
         self.run_key("add $NAME --permissions keys --bucket photos")
         self.assertNotIn("manage access keys", self.run_key("show $NAME").output)
 
@@ -399,14 +413,17 @@ class ReportsAndWarnings(GainsTest):
         self.assertIn("because the group 'ann' is disabled", self.run_key("show $NAME").stdout)
 
     def test_a_prefix_beside_a_bucket_gets_a_warning(self):
-        output = self.run_key("add $NAME --bucket photos --prefix payroll/").output
-        self.assertIn("--update --prefix s3://photos/payroll/,", output)
+        # The prefix names no bucket, so the warning suggests putting it into "photos".
+        addition = self.run_key("add $NAME --bucket photos --prefix payroll/")
+        self.assertIn("--update --prefix s3://photos/payroll/,", addition.stderr)
 
-        output = self.run_key("add $NAME --update --bucket photos --prefix s3://photos/2030/").output
-        self.assertIn("--update --prefix s3://photos/2030/,", output)
+        # The prefix limits nothing, because --bucket allows the complete bucket.
+        update = self.run_key("add $NAME --update --bucket photos --prefix s3://photos/2030/")
+        self.assertIn("--update --prefix s3://photos/2030/,", update.stderr)
 
-        self.assertNotIn("warning",
-                         self.run_key("add $NAME --update --bucket photos --prefix s3://payroll/2030/").output)
+        # A prefix that clearly names another bucket gets no warning.
+        update = self.run_key("add $NAME --update --bucket photos --prefix s3://payroll/2030/")
+        self.assertNotIn("warning", update.output)
 
     def test_an_update_does_not_let_the_access_key_of_a_restore_delete(self):
         # The prefix /admin/offsite-restore marks the access key of `larder offsite token --restore`.
@@ -417,7 +434,8 @@ class ReportsAndWarnings(GainsTest):
                           self.run_key("add $NAME --update " + option, exit_status=1).stderr)
         self.run_key("add $NAME --update --expires 1d")
 
-        self.assertEqual({use for _, use, _ in self.observe()}, {"write", *READ_PERMISSION_USES})
+        uses = {use for _bucket, use, _folder in self.try_requests_and_check_show()}
+        self.assertEqual(uses, {"write", *READ_PERMISSION_USES})
 
     def test_a_service_account_is_shown_with_the_state_of_its_parent(self):
         admin = self.sign_in()
@@ -427,7 +445,7 @@ class ReportsAndWarnings(GainsTest):
         self.assertRegex(self.run_key("list").stdout, "job .* 2999-06-15")
         self.assertIn('"parent_expires":"2999-06-15', self.run_key("list --json").stdout)
         self.assertRegex(text_of(admin.get("/access-keys")), "by parent2999-06")
-        for report in self.run_key("show job").output, text_of(admin.get("/access-keys?show=job")):
+        for report in self.run_key("show job").stdout, text_of(admin.get("/access-keys?show=job")):
             self.assertIn("works until 2999-06-15", report)
             self.assertRegex(report, "Prefixes: +/photos/2030/")
             # Six uses are allowed in one folder, and configuring the bucket is not allowed.
@@ -453,9 +471,15 @@ class ReportsAndWarnings(GainsTest):
         route = "/admin/accounts?access"
 
         self.expect(fetch("POST", self.store.url + route, b'{"name":"ann"}', basic("ann:" + SECRET)), 403)
-        # These have broken JSON, an invalid edit, and an invalid name of a bucket.
-        for body in b"[", b'{"name":"ann","edit":"{}"}', b'{"name":"ann","buckets":["a/b"]}':
-            self.expect(self.store.request("POST", route, body), 400)
+        invalid_questions = {
+            "broken JSON": b"[",
+            "an invalid edit": b'{"name":"ann","edit":"{}"}',
+            "an invalid name of a bucket": b'{"name":"ann","buckets":["a/b"]}',
+        }
+        for case, body in invalid_questions.items():
+            with self.subTest(case):
+                self.expect(self.store.request("POST", route, body), 400)
+
         self.assertIn("no access key 'bob'", self.run_key("show bob", exit_status=1).stderr)
 
     def test_a_limit_on_the_root_access_key_gets_a_warning(self):
@@ -488,7 +512,8 @@ class EarlierMaster(ServerTest):
         store.start("disk", *Secret().options)
         store.run_larder("key", "add", "ann", "--bucket", "photos")
 
-        output = store.run_larder("key", "add", "ann", "--update", "--policy", "readonly").output
+        update = store.run_larder("key", "add", "ann", "--update", "--policy", "readonly")
 
-        self.assertRegex(output, "(?s)in the store.*could not tell")
+        self.assertIn("in the store", update.stdout)
+        self.assertIn("could not tell", update.stderr)
         self.assertIn("upgrade all masters", store.run_larder("key", "show", "ann", exit_status=1).stderr)

@@ -5,7 +5,6 @@ export() builds MinIO's export file, in which "svcaccts" are the service account
 A second larder store stands in for the MinIO server, whose root user is "minio". accounts() lists the access
 keys of the target store, or sends a change to them.
 """
-import bisect
 import json
 
 from access import file_with
@@ -16,7 +15,8 @@ from s3 import endpoint_of, with_endpoint
 from s3_stores import ROOT, Guarded, S3Masters, basic
 from shards import ShardsTest
 
-EVERYTHING, READING = policy(statement("Allow", "*")), policy(statement("Allow", "GetObject ListBucket"))
+EVERYTHING = policy(statement("Allow", "*"))
+READING = policy(statement("Allow", "GetObject ListBucket"))
 RELEASE_1_4 = "7081097b"
 
 
@@ -27,22 +27,27 @@ def service(parent, inline=None, **more):
 
 
 class ImportCase(ImportsUsers):
-    def prepare(self, master):
+    def start_source_and_fill_target(self, master):
+        """Sets `self.source` and `self.master`, and stores /files/a in the target."""
         credentials = file_with("minio its-secret-key admin\n")
         source = Cluster(**with_endpoint("--credentials", credentials, volumes=1))
         self.addCleanup(source.close)
-        self.master, self.source = master, endpoint_of(source.master, account=("minio", "its-secret-key"))
-        for path in ("/files", "/files/a"):
-            self.expect(endpoint_of(master, account=ROOT).put(path, b""), 200)
+        self.source = endpoint_of(source.master, account=("minio", "its-secret-key"))
+
+        self.master = master
+        root = endpoint_of(master, account=ROOT)
+        self.expect(root.put("/files", b""), 200)
+        self.expect(root.put("/files/a", b""), 200)
+
+    def rights_of(self, name):
+        s3 = endpoint_of(self.master, account=(name, SECRET))
+        read = self.expect(s3.get("/files/a"), 200, 403)
+        write = self.expect(s3.put("/files/b", b""), 200, 403)
+        return ("r" if read.status == 200 else "") + ("w" if write.status == 200 else "")
 
     def assert_rights(self, **expected):
         """Each value has "r" if that user may read, and "w" if the user may write."""
-        def rights(name):
-            s3 = endpoint_of(self.master, account=(name, SECRET))
-            responses = {"r": s3.get("/files/a"), "w": s3.put("/files/b", b"")}
-            return "".join(right for right in responses
-                           if self.expect(responses[right], 200, 403).status == 200)
-        self.assertEqual({name: rights(name) for name in expected}, expected)
+        self.assertEqual({name: self.rights_of(name) for name in expected}, expected)
 
     def import_a_reader(self):
         self.run_import(export(policies={"app": READING}, **users(ann="app"),
@@ -58,32 +63,49 @@ class ImportCase(ImportsUsers):
 
 class OneMaster(ImportCase, ClusterTest):
     def setUp(self):
-        self.prepare(self.new_cluster(**self.options("--s3", str(free_port()))).master)
+        cluster = self.new_cluster(**self.options("--s3", str(free_port())))
+        self.start_source_and_fill_target(cluster.master)
 
     def test_nobody_gains_a_right(self):
         self.accounts(action="add", access_key="taken", secret_key="another-secret", policies=[])
-        many = {f"p{number}": READING for number in range(33)}
+        too_many = {f"p{number}": READING for number in range(33)}  # A user may have 32 policies.
         home = policy(statement("Allow", "*"), statement("Deny", "*", "${aws:username}/*"))
-        path = export(
-            policies={"app": READING, "readwrite": READING, "a/b": READING, "all": EVERYTHING,
-                      "odd": UNENFORCEABLE, **many},
-            # "dan" has an unenforceable policy, "eve" a missing one, and "gus" one more than the limit of 32.
-            # The store already has "taken" and "root", and reserves the last two names.
-            **users(ann="app", bob="readwrite", cat="a/b", dan="all,odd", eve="all,gone", fay="all",
-                    gus=",".join(many), taken="", root="", anonymous="all", **{"policy#x": "all"}),
-            stsuser_mappings={"uid=x": {"policy": "all"}},
-            svcaccts={"of_taken": service("taken"), "of_root": service("root"), "orphan": service("deleted"),
-                      # The parent "minio" becomes "root", which would change the ${aws:username} of
-                      # "renamed".
-                      "of_minio": service("minio", READING), "renamed": service("minio", home),
-                      "ldap": service("fay", claims={"ldapUser": "fay"}),
-                      "odd": service("fay", UNENFORCEABLE), "empty": service("fay", policy()),
-                      # This is how MinIO writes that a service account has no policy of its own.
-                      "blank": service("fay", {"Version": "", "Statement": None}),
-                      "expired": service("fay", expiration="2020-01-31T12:00:00.5+01:00"),
-                      # The year 1970 means "never", so this expiry is recorded only in the claims.
-                      "claimed": service("fay", expiration="1970-01-01T00:00:00Z", claims={"exp": 99}),
-                      "undated": service("fay", expiration="soon")})
+        policies = {"app": READING, "readwrite": READING, "a/b": READING, "all": EVERYTHING,
+                    "odd": UNENFORCEABLE, **too_many}
+        policies_of_user = {
+            "ann": "app",
+            "bob": "readwrite",  # larder's built-in policy of this name would allow more.
+            "cat": "a/b",  # larder does not allow this name for a policy.
+            "dan": "all,odd",
+            "eve": "all,gone",  # The export lacks the policy "gone".
+            "fay": "all",
+            "gus": ",".join(too_many),
+            # The store already has these names.
+            "taken": "",
+            "root": "",
+            # larder reserves these names.
+            "anonymous": "all",
+            "policy#x": "all",
+        }
+        service_accounts = {
+            "of_taken": service("taken"),
+            "of_root": service("root"),
+            "orphan": service("deleted"),
+            "of_minio": service("minio", inline=READING),
+            # The parent "minio" becomes "root", which would change the meaning of ${aws:username}.
+            "renamed": service("minio", inline=home),
+            "ldap": service("fay", claims={"ldapUser": "fay"}),
+            "odd": service("fay", inline=UNENFORCEABLE),
+            "empty": service("fay", inline=policy()),
+            # This is how MinIO writes that a service account has no policy of its own.
+            "blank": service("fay", inline={"Version": "", "Statement": None}),
+            "expired": service("fay", expiration="2020-01-31T12:00:00.5+01:00"),
+            # The year 1970 means "never", so this expiry is recorded only in the claims.
+            "claimed": service("fay", expiration="1970-01-01T00:00:00Z", claims={"exp": 99}),
+            "undated": service("fay", expiration="soon"),
+        }
+        path = export(policies=policies, **users(**policies_of_user), svcaccts=service_accounts,
+                      stsuser_mappings={"uid=x": {"policy": "all"}})
 
         # An account whose policies cannot all be enforced is imported without permissions.
         output = self.run_import(path, status=1)
@@ -96,10 +118,13 @@ class OneMaster(ImportCase, ClusterTest):
         self.assertLessEqual({"dan", "odd", "expired"}, names)
 
         # Accounts that cannot be imported are named, and do not appear in the store.
-        for name in ("taken", "root", "anonymous", "policy#x", "uid=x", "of_taken", "of_root", "orphan",
-                     "ldap", "claimed", "undated"):
+        already_in_store = {"taken", "root"}
+        refused = {"anonymous", "policy#x", "uid=x", "of_taken", "of_root", "orphan", "ldap", "claimed",
+                   "undated"}
+        for name in already_in_store | refused:
             self.assertRegex(output, f"cannot import [a-z ]*'{name}'")
-            self.assertEqual(name in names, name in ("taken", "root"), name)
+        self.assertLessEqual(already_in_store, names)
+        self.assertEqual(names & refused, set())
         self.assertRegex(output, "'uid=x'.* from LDAP and OpenID are not imported")
         self.assertRegex(output, "'ldap'.* such users are not imported")
 
@@ -126,10 +151,12 @@ class OneMaster(ImportCase, ClusterTest):
     def test_the_size_is_checked_before_anything_is_stored(self):
         def export_of(count):
             """Nineteen large policies almost fill the store. Each of `count` users adds a small one."""
-            policies = {f"p{number}": policy(statement("Allow", "GetObject", f"files/{number}/" + "x" * size))
-                        for number, size in enumerate([19500] * 19 + [1000] * count)}
-            return export(policies=policies,
-                          **users(**{f"u{number}": f"p{number}" for number in range(count)}))
+            policies = {}
+            for number, size in enumerate([19500] * 19 + [1000] * count):
+                resource = f"files/{number}/" + "x" * size
+                policies[f"p{number}"] = policy(statement("Allow", "GetObject", resource))
+            policy_of_user = {f"u{number}": f"p{number}" for number in range(count)}
+            return export(policies=policies, **users(**policy_of_user))
 
         def fits(count):
             return "the limit is 380 KiB" not in self.run_import(export_of(count), "--dry-run", status=None)
@@ -138,14 +165,17 @@ class OneMaster(ImportCase, ClusterTest):
 
         # Dry runs find the largest number of users that fits. With one more, nothing is imported.
         before = self.accounts()
-        most = bisect.bisect(range(1, 16), False, key=lambda count: not fits(count))
+        most = 0
+        while most < 15 and fits(most + 1):
+            most += 1
         self.assertIn("nothing was imported", self.run_import(export_of(most + 1), status=1))
         self.assertEqual(self.accounts(), before)
         self.expect(endpoint_of(self.master, account=ROOT).head("/photos"), 404)
 
         # What is already stored does not count twice, and the store has little space left in the end.
         self.run_import(export_of(most - 1))
-        self.assertEqual((fits(most), fits(most + 1)), (True, False))
+        self.assertTrue(fits(most))
+        self.assertFalse(fits(most + 1))
         self.run_import(export_of(most))
         self.accounts(action="add", access_key="one-more")
         self.run_import(export_of(most))
@@ -157,7 +187,8 @@ class OneMaster(ImportCase, ClusterTest):
     def test_a_policy_that_tests_addresses_needs_the_option(self):
         condition = {"IpAddress": {"aws:SourceIp": "127.0.0.0/8"}}
         local = policy(statement("Allow", "GetObject", Condition=condition))
-        before, path = self.accounts(), export(policies={"local": local}, **users(ann="local"))
+        before = self.accounts()
+        path = export(policies={"local": local}, **users(ann="local"))
         self.assertIn("--trust-source-ip", self.run_import(path, status=1))
         self.assertEqual(self.accounts(), before)
         self.run_import(path, "--trust-source-ip")
@@ -166,21 +197,31 @@ class OneMaster(ImportCase, ClusterTest):
     def test_a_deleted_user_cannot_pass_for_root(self):
         """A parent that the file lacks counts as MinIO's root user if it is the access key for the source.
         Here that access key has the deleted parent's name, but the source does not accept it."""
-        before, self.source.account = self.accounts(), ("deleted", "its-secret-key")
+        before = self.accounts()
+        self.source.account = ("deleted", "its-secret-key")
+
         for buckets in ([], ["files"]):
             self.run_import(export(svcaccts={"orphan": service("deleted")}), *buckets, status=1)
         self.assertEqual(self.accounts(), before)
 
     def test_an_invalid_file_imports_nothing(self):
-        before, ann = self.accounts(), users(ann="")
-        for path, reason in ((file_with("text"), "Not a zip"), (file_with("") + ".missing", "No such file"),
-                             (file_with("x" * 5000000), "larger than 4 MiB"),
-                             (export(**ann, groups={"x" * 5000000: {}}), "larger than 4 MiB"),
-                             (export(**ann, groups=None), "groups.json is missing"),
-                             (export(**ann, groups={"g": {"status": "enabled", "members": "ann"}}),
-                              "MinIO's format"),
-                             (export(users={"ann": {**USER, "secretKey": SECRET + " "}}), "without spaces")):
-            self.assertIn(reason, self.run_import(path, status=1))
+        before = self.accounts()
+        ann = users(ann="")
+        oversized = "x" * 5000000
+
+        def check(case, path, *, says):
+            with self.subTest(case):
+                self.assertIn(says, self.run_import(path, status=1))
+
+        check("plain text", file_with("text"), says="Not a zip")
+        check("a missing file", file_with("") + ".missing", says="No such file")
+        check("a large file", file_with(oversized), says="larger than 4 MiB")
+        check("large only when unpacked", export(**ann, groups={oversized: {}}), says="larger than 4 MiB")
+        check("a missing part", export(**ann, groups=None), says="groups.json is missing")
+        check("a string for the list of members",
+              export(**ann, groups={"g": {"status": "enabled", "members": "ann"}}), says="MinIO's format")
+        check("a space after a secret key",
+              export(users={"ann": {**USER, "secretKey": SECRET + " "}}), says="without spaces")
         self.assertEqual(self.accounts(), before)
 
 
@@ -192,17 +233,18 @@ class Groups(ImportCase, ClusterTest):
                       group_mappings={"staff": {"policy": "all"}, "careful": {"policy": "keep"},
                                       "no writes": {"policy": "keep"}})
 
-    def run_release(self, cluster, programs):
+    def restart_master(self, cluster, argv):
         cluster.master.stop()
-        cluster.master.argv = from_release(programs, self.argv)
+        cluster.master.argv = argv
         cluster.start_master()
 
-    def test_from_release_1_4_until_a_member_leaves(self):
-        earlier, path = build_release(RELEASE_1_4), self.export_with_staff("ann", "bob")
+    def test_members_keep_their_rights_through_an_upgrade_until_they_leave_the_group(self):
+        earlier = build_release(RELEASE_1_4)
+        path = self.export_with_staff("ann", "bob")
         cluster = self.new_cluster(**self.options("--s3", str(free_port())))
-        self.argv = cluster.master.argv
-        self.run_release(cluster, earlier)
-        self.prepare(cluster.master)
+        current_argv = cluster.master.argv
+        self.restart_master(cluster, from_release(earlier, current_argv))
+        self.start_source_and_fill_target(cluster.master)
 
         # Release 1.4 has no groups, so the members get their groups' policies directly.
         self.assertIn("the master's release has no groups", self.run_import(path))
@@ -210,7 +252,7 @@ class Groups(ImportCase, ClusterTest):
         self.assert_rights(ann="rw", job="rw", bob="r", cat="r")
 
         # After the upgrade, a second import creates the groups.
-        self.run_release(cluster, BIN)
+        self.restart_master(cluster, from_release(BIN, current_argv))
         # "no writes" is left out, because larder does not allow a space in a group's name.
         self.assertIn("Groups: 2 added, 0 already present, 1 not", self.run_import(path))
         self.assertEqual({each["group"]: sorted(each["members"]) for each in self.accounts()["groups"]},
@@ -225,7 +267,7 @@ class SeveralMasters(ImportCase, MastersTest):
 
     def test_through_a_follower(self):
         cluster = self.new_masters(masters=2, etcds=1, **self.options())
-        self.prepare(cluster.leader_and_follower(ROOT)[1])
+        self.start_source_and_fill_target(cluster.only_follower())
         self.import_a_reader()
         self.import_a_member()
 
@@ -233,6 +275,6 @@ class SeveralMasters(ImportCase, MastersTest):
 class SeveralShards(ImportCase, ShardsTest):
     def test_through_another_shard(self):
         store = self.new_store(Guarded, **self.options())
-        self.prepare(store.join([*store.master_options, "--s3", str(free_port())]))
+        self.start_source_and_fill_target(store.join([*store.master_options, "--s3", str(free_port())]))
         self.import_a_reader()
         self.import_a_member()

@@ -31,13 +31,14 @@ class KeyCommandTest(unittest.TestCase):
         """Runs `larder key` on the test's file."""
         return run_larder("key", *args, "--file", self.file, **options)
 
-    def assert_refused(self, exit_status, message, *args, **options):
+    def assert_refused(self, *args, exit_status, says, **options):
         """Checks that the command fails with the message, reveals no secret key, and changes nothing."""
         before = self.file.read_bytes()
         refusal = self.run_key(*args, exit_status=exit_status, **options)
-        self.assertIn(message, refusal.stderr)
+        self.assertIn(says, refusal.stderr)
         self.assertNotIn("hush", refusal.stderr)
-        self.assertEqual((refusal.stdout, self.file.read_bytes()), ("", before))
+        self.assertEqual(refusal.stdout, "")
+        self.assertEqual(self.file.read_bytes(), before)
 
     def test_a_policy_that_replaces_a_bucket_gets_a_warning(self):
         self.run_key("add", "app", "--bucket", "photos")
@@ -70,21 +71,27 @@ class KeyCommandTest(unittest.TestCase):
 
         self.assertEqual(self.file.read_text(), "app s read\n")
 
-    def test_add_list_and_remove(self):
-        first = self.run_key("add", "app")
+    def test_the_first_access_key_creates_a_private_file(self):
+        addition = self.run_key("add", "app")
+
         name, secret, permissions = self.file.read_text().split()
-        self.assertEqual((name, len(secret), permissions), ("app", 32, "read,write"))
-        self.assertEqual(first.stdout.count(secret), 1)
-        self.assertIn("no longer open", first.stderr)
+        self.assertEqual(name, "app")
+        self.assertEqual(len(secret), 32)
+        self.assertEqual(permissions, "read,write")
+        self.assertEqual(addition.stdout.count(secret), 1)
+        self.assertIn("no longer open", addition.stderr)
         self.assertEqual(stat.S_IMODE(self.file.stat().st_mode), 0o600)
 
-        # The options accept loose spellings. The prefix "d/my files/" is in the bucket "d", and the warning
-        # shows how to put it into the bucket "a" instead.
-        second = self.run_key("add", "cdn", "--json", "--permissions", "Download, write",
-                              "--bucket", "a,s3://b/", "--prefix", "s3://c", "--prefix", "d/my files/")
-        self.assertRegex(second.stderr, r"\Alarder: warning: .* --prefix s3://a/d/my\\ files/, .*\n\Z")
-        self.assertIn("cdn %s " % second.json()["secret_key"], self.file.read_text())
+    def test_loose_spellings_are_accepted_and_listed_in_their_normal_form(self):
+        self.run_key("add", "app")
+
+        addition = self.run_key("add", "cdn", "--json", "--permissions", "Download, write",
+                                "--bucket", "a,s3://b/", "--prefix", "s3://c", "--prefix", "d/my files/")
         self.run_key("add", "Anonymous", "--bucket", "public")
+
+        # The prefix "d/my files/" is in the bucket "d". The only warning shows how to put it into "a".
+        self.assertRegex(addition.stderr, r"\Alarder: warning: .* --prefix s3://a/d/my\\ files/, .*\n\Z")
+        self.assertIn("cdn %s " % addition.json()["secret_key"], self.file.read_text())
         self.assertEqual(self.run_key("list", "--json").json(), [
             {"access_key": "app", "permissions": ["read", "write"], "prefixes": []},
             {"access_key": "cdn", "permissions": ["download", "write"],
@@ -99,8 +106,9 @@ class KeyCommandTest(unittest.TestCase):
         # No temporary file is left.
         self.assertEqual(os.listdir(self.dir), ["credentials"])
 
-    def test_change_import_and_rotate(self):
+    def test_an_update_a_rotation_and_an_import_keep_the_rest_of_the_file(self):
         self.file.write_text("app hush read /a/ # the shop\nlast word admin\n")
+
         update = self.run_key("add", "app", "--update", "--permissions", "write")
         self.assertNotIn("hush", update.output)
         self.assertEqual(self.file.read_text(), "app hush write /a/ # the shop\nlast word admin\n")
@@ -112,65 +120,81 @@ class KeyCommandTest(unittest.TestCase):
                          "app %s write /a/ # the shop\nlast word admin\nminio old+/key read,write\n" % secret)
 
     def test_encodings_and_line_endings_stay(self):
-        for mark, encoding, end in ((b"", "latin-1", "\n"), (codecs.BOM_UTF8, "utf-8", "\r\n"),
-                                    (codecs.BOM_UTF16_LE, "utf-16-le", "\r\n"), (b"", "utf-16-be", "\r")):
+        kept = ["# Zoë's accounts", "", "  b\ttwo   ADMIN"]
+
+        def check(*, encoding, newline, byte_order_mark=b""):
+            def encode(lines):
+                return byte_order_mark + newline.join(lines).encode(encoding)
+
             with self.subTest(encoding):
-                kept = ["# Zoë's accounts", "", "  b\ttwo   ADMIN"]
-                self.file.write_bytes(mark + end.join(["a one read", *kept]).encode(encoding))
+                self.file.write_bytes(encode(["a one read", *kept]))
                 self.run_key("add", "c", "--import-secret", "-", data=b"three")
                 self.run_key("remove", "a")
-                self.assertEqual(self.file.read_bytes(),
-                                 mark + end.join([*kept, "c three read,write", ""]).encode(encoding))
+                self.assertEqual(self.file.read_bytes(), encode([*kept, "c three read,write", ""]))
 
-    def test_mistakes_change_nothing(self):
+        check(encoding="latin-1", newline="\n")
+        check(encoding="utf-8", newline="\r\n", byte_order_mark=codecs.BOM_UTF8)
+        check(encoding="utf-16-le", newline="\r\n", byte_order_mark=codecs.BOM_UTF16_LE)
+        check(encoding="utf-16-be", newline="\r")
+
+    def test_a_taken_unknown_or_invalid_name_is_refused(self):
         self.file.write_text("root hush admin\napp hush read\n")
 
-        # The name must be valid, and must be new or known as the command requires.
-        self.assert_refused(1, "already has the access key", "add", "app")
+        self.assert_refused("add", "app", exit_status=1, says="already has the access key")
         for args in (["remove", "ap"], ["add", "ap", "--rotate"], ["add", "ap", "--update", "--bucket", "b"]):
-            self.assert_refused(1, "has no access key 'ap'", *args)
+            self.assert_refused(*args, exit_status=1, says="has no access key 'ap'")
         for name in ("", "a b", "a\nb - admin", "#a", "a:b", "a" * 129):
-            self.assert_refused(2, "a name must have", "add", name)
+            self.assert_refused("add", name, exit_status=2, says="a name must have")
 
-        # Invalid options, secret keys and arguments are refused.
-        for option, value, message in (
-                ("--prefix", "", "is empty"), ("--bucket", ",", "is empty"),
-                ("--bucket", "/", "not a valid"),
-                ("--prefix", "s3://", "not a valid"), ("--prefix", "a/*", "leave out the '*'"),
-                ("--prefix", "100%", "%25"), ("--bucket", "a/b", "--prefix"),
-                ("--permissions", "rw", "not a permission")):
-            self.assert_refused(2, message, "add", "new", option, value)
+    def test_invalid_options_secret_keys_and_arguments_are_refused(self):
+        self.file.write_text("root hush admin\napp hush read\n")
+
+        self.assert_refused("add", "new", "--prefix", "", exit_status=2, says="is empty")
+        self.assert_refused("add", "new", "--prefix", "s3://", exit_status=2, says="not a valid")
+        self.assert_refused("add", "new", "--prefix", "a/*", exit_status=2, says="leave out the '*'")
+        self.assert_refused("add", "new", "--prefix", "100%", exit_status=2, says="%25")
+        self.assert_refused("add", "new", "--bucket", ",", exit_status=2, says="is empty")
+        self.assert_refused("add", "new", "--bucket", "/", exit_status=2, says="not a valid")
+        self.assert_refused("add", "new", "--bucket", "a/b", exit_status=2, says="--prefix")
+        self.assert_refused("add", "new", "--permissions", "rw", exit_status=2, says="not a permission")
+
         for secret in (b"", b"hush\tadmin", b"hush\nb c admin", b'"hush"', b"hush" * 100):
-            self.assert_refused(2, "--import-secret", "add", "new", "--import-secret", "-", data=secret)
-        self.assert_refused(2, "too many arguments", "add", "new", "hush")
-        self.assert_refused(2, "what becomes public", "add", "anonymous")
-        self.assert_refused(2, "only to 'add'", "remove", "app", "--bucket", "b")
+            self.assert_refused("add", "new", "--import-secret", "-", data=secret,
+                                exit_status=2, says="--import-secret")
 
-        # A file with a syntax error is not edited.
+        self.assert_refused("add", "new", "hush", exit_status=2, says="too many arguments")
+        self.assert_refused("add", "anonymous", exit_status=2, says="what becomes public")
+        self.assert_refused("remove", "app", "--bucket", "b", exit_status=2, says="only to 'add'")
+
+    def test_a_file_with_a_syntax_error_is_not_edited(self):
         self.file.write_text("root hush admin\napp hush\n")
-        self.assert_refused(1, "line 2", "add", "new")
+        self.assert_refused("add", "new", exit_status=1, says="line 2")
 
-    def test_a_large_file(self):
+    def test_a_file_with_30000_access_keys_can_be_edited(self):
         self.file.write_text("".join("user%d %s read,write /bucket-%d/\n" % (number, "s" * 40, number)
                                      for number in range(30000)))
         self.run_key("add", "last")
         self.assertEqual(len(self.run_key("list", "--json").json()), 30001)
 
+    def test_a_file_of_over_16_mib_is_refused(self):
         self.file.write_text("root hush admin\n#" + "x" * (16 << 20))
-        self.assert_refused(1, "larger than 16 MiB", "add", "new")
+        self.assert_refused("add", "new", exit_status=1, says="larger than 16 MiB")
 
     def test_the_last_admin_needs_force_and_the_last_access_key_stays(self):
         # "partial" is limited to a prefix, so it does not count as an administrator.
         self.file.write_text("root hush admin\npartial hush admin /a/\n")
-        self.assert_refused(1, "--force", "remove", "root")
-        self.assert_refused(1, "--force", "add", "root", "--update", "--bucket", "b")
+        self.assert_refused("remove", "root", exit_status=1, says="--force")
+        self.assert_refused("add", "root", "--update", "--bucket", "b", exit_status=1, says="--force")
         self.run_key("remove", "root", "--force")
-        self.assert_refused(1, "is the last access key", "remove", "partial", "--force")
+        self.assert_refused("remove", "partial", "--force", exit_status=1, says="is the last access key")
 
     def test_concurrent_edits_lose_nothing(self):
         names = ["user%d" % number for number in range(12)]
         with ThreadPoolExecutor(len(names)) as pool:
-            list(pool.map(lambda name: self.run_key("add", name), names))
+            additions = [pool.submit(self.run_key, "add", name) for name in names]
+        for addition in additions:
+            addition.result()
+
         self.assertCountEqual([line.split()[0] for line in self.file.read_text().splitlines()], names)
 
     def test_a_link_is_followed_and_the_mode_stays(self):
@@ -189,22 +213,32 @@ class KeyCommandTest(unittest.TestCase):
         os.chown(self.dir, NOBODY, NOBODY)
         self.run_key("add", "a")
         self.assertEqual((self.file.stat().st_uid, self.file.stat().st_gid), (NOBODY, NOBODY))
-        os.chown(self.file, 1, 2)
+        os.chown(self.file, uid=1, gid=2)
         self.run_key("add", "b")
         self.assertEqual((self.file.stat().st_uid, self.file.stat().st_gid), (1, 2))
 
-    def test_suggested_commands_name_the_same_store(self):
-        store = self.dir / "Ann's disk"
+    def check_suggested_command(self, option, place):
+        """Adds an access key that is no administrator, and runs the command that larder then suggests.
+        Returns the messages of the first command."""
+        notes = run_larder("key", "add", "app", "--bucket", "photos", option, place).stderr
+
+        command = shlex.split(re.search(r"'larder (key add admin .*)'\.", notes)[1])
+        self.assertEqual(command[-2:], [option, str(place)])
+        self.assertIn("Added 'admin'", run_larder(*command).stdout)
+        return notes
+
+    def test_suggested_commands_name_the_same_store_or_file(self):
+        store = self.dir / "Ann's disk"  # This name needs quoting.
         store.mkdir()
         (store / "client.conf").write_text("master = http://127.0.0.1:1\naccounts = %s\n" % self.file)
-        for option, place in (("--store", store), ("--file", store / "other")):
-            notes = run_larder("key", "add", "app", "--bucket", "photos", option, place).stderr
-            command = shlex.split(re.search(r"'larder (key add admin .*)'\.", notes)[1])
-            self.assertEqual(command[-2:], [option, str(place)])
-            self.assertIn("Added 'admin'", run_larder(*command).stdout)
-            self.assertEqual("--create --store " in notes, option == "--store")
 
-    def test_ways_to_name_the_file(self):
+        notes = self.check_suggested_command("--store", store)
+        self.assertIn("--create --store ", notes)
+
+        notes = self.check_suggested_command("--file", store / "other")
+        self.assertNotIn("--create --store ", notes)
+
+    def test_store_and_credentials_name_the_file_before_or_after_the_command(self):
         (self.dir / "client.conf").write_text("master = http://127.0.0.1:1\naccounts = %s\n" % self.file)
         run_larder("key", "add", "a", "--store", self.dir)
         # --store takes precedence over this variable.
@@ -215,4 +249,6 @@ class KeyCommandTest(unittest.TestCase):
         # This master is not the one in client.conf, so the store's file must not get "e".
         run_larder("-m", "127.0.0.1:2", "key", "add", "e", variables={"LARDER_STORE": str(self.dir)},
                    exit_status=2)
-        self.assertEqual([line[0] for line in self.file.read_text().splitlines()], list("abcd"))
+
+        names = [line.split()[0] for line in self.file.read_text().splitlines()]
+        self.assertEqual(names, ["a", "b", "c", "d"])

@@ -28,18 +28,27 @@ from timing import racing
 from waiting import wait_for
 
 ROOT_KEY = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=the-old-password"]
-OLD_ROOT, ROTATE = "root:the-old-password", "POST /admin/accounts?rotate"
-RELEASE_1_4, RELEASE_1_6 = "7081097b", "dd3da6e7"
+OLD_ROOT = "root:the-old-password"
+ROTATE = "POST /admin/accounts?rotate"
+RELEASE_1_4 = "7081097b"
+RELEASE_1_6 = "dd3da6e7"
 
 
-def saved(path):
+def credentials_in(path):
     """Returns the credentials in a file that `rotate-all` has written, each as ACCESS_KEY:SECRET_KEY."""
-    return [line.replace(" ", ":") for line in path.read_text().splitlines()[1:]]
+    _heading, *lines = path.read_text().splitlines()
+    return [line.replace(" ", ":") for line in lines]
 
 
 def statuses(server, users):
     """Returns 200 for each of the credentials that the server accepts, and 403 for the others."""
     return [fetch("GET", server.url + "/admin/account", None, basic(user)).status for user in users]
+
+
+def assert_replaced(server, *, old, new, count):
+    """Checks that the server refuses all of `old`, and accepts the `count` credentials in `new`."""
+    assert statuses(server, old) == [403] * len(old), f"not all of {old} are refused"
+    assert statuses(server, new) == [200] * count, f"{new} are not {count} accepted credentials"
 
 
 def user_of(added):
@@ -58,64 +67,78 @@ def add_key(store, name, *options):
 
 class OneMachine(ServerTest):
     def test_the_old_secret_keys_stay_revoked(self):
-        def start(*options):
+        def start_and_check_old_keys(*options):
             with racing():  # The old secret keys must not work even for a moment.
                 store.start("a", *options, env=ROOT_KEY)
             self.assertNotIn(200, statuses(store, old))
 
+        def repair_and_wait_for_new_keys():
+            store.run_larder("verify", "--repair")
+            wait_for("only the new secret keys work",
+                     lambda: statuses(store, old) == [403] * 3 and statuses(store, new) == [200] * 3,
+                     ignoring=OSError, every=0.1)
+
         store = self.local_machine()
         store.start("a", env=ROOT_KEY)
-        file, mirror = store / "keys", store / "a/security/credentials"
+        file = store / "keys"
+        mirror = store / "a/security/credentials"
         app = add_key(store, "app", "--policy", "readonly")
         job = add_key(store, "job", "--parent", "app")
         old = [OLD_ROOT, app, job]
         store.run_larder("key", "add", "anonymous", "--bucket", "public")
-        listed, old_mirror = store.run_larder("key", "list").stdout, mirror.read_text()
+        listed = store.run_larder("key", "list").stdout
+        old_mirror = mirror.read_text()
         store.run_larder("backup", store / "backup")
 
         # An unsuitable place for the new secret keys is refused, and nothing is rotated.
         (store / "link").symlink_to(store / "a/security")
         (store / "notes").write_text("precious")
-        for name, cause in (("a/keys", "data directory"), ("link/keys", "data directory"),
-                            ("notes", "has not written"), ("link", "not a regular"), ("no/keys", "No such")):
+        cause_for_place = {
+            "a/keys": "data directory",
+            "link/keys": "data directory",
+            "notes": "has not written",
+            "link": "not a regular",
+            "no/keys": "No such",
+        }
+        for name, cause in cause_for_place.items():
             self.assertIn(cause, store.run_larder("key", "rotate-all", store / name, exit_status=1).stderr)
         self.assertEqual(statuses(store, old), [200] * 3)
 
         # A rotation replaces only the secret keys, and makes their file private.
         file.touch(0o644)
-        said = store.run_larder("key", "rotate-all", file).stdout
+        printed = store.run_larder("key", "rotate-all", file).stdout
         for part in ("Rotated 3 access keys", "LARDER_ROOT_PASSWORD", "bucket policies", listed):
-            self.assertIn(part, said)
-        new = saved(file)
+            self.assertIn(part, printed)
+        new = credentials_in(file)
         self.assertEqual(file.stat().st_mode & 0o777, 0o600)
         self.assertEqual(store.run_larder("key", "list").stdout, listed)
-        self.assertEqual(statuses(store, old + new), [403] * 3 + [200] * 3)
+        assert_replaced(store, old=old, new=new, count=3)
 
         # A failed rotation leaves the file alone.
         store.stop()
         store.run_larder("key", "rotate-all", file, exit_status=1)
-        self.assertEqual(saved(file), new)
+        self.assertEqual(credentials_in(file), new)
 
         # An old mirror of the access keys does not bring the old secret keys back.
         mirror.write_text(old_mirror)
-        start()
+        start_and_check_old_keys()
         wait_for("the mirror is current", lambda: "the-old-password" not in mirror.read_text(),
                  ignoring=OSError)
 
-        # Neither does an index that is restored from an old backup, or rebuilt.
-        for restores in (True, False):
-            store.stop()
-            shutil.rmtree(store / "a/index")
-            if restores:
-                store.run_larder("restore", store / "backup", "--db", store / "a/index")
-                start()
-            else:
-                start("--replace", "a")
-            store.run_larder("verify", "--repair")
-            wait_for("only the new secret keys work",
-                     lambda: statuses(store, old + new) == [403] * 3 + [200] * 3, ignoring=OSError, every=0.1)
+        # Neither does an index that is restored from an old backup.
+        store.stop()
+        shutil.rmtree(store / "a/index")
+        store.run_larder("restore", store / "backup", "--db", store / "a/index")
+        start_and_check_old_keys()
+        repair_and_wait_for_new_keys()
 
-    def test_a_disk_with_the_old_mirror_returns(self):
+        # Neither does an index that --replace rebuilds.
+        store.stop()
+        shutil.rmtree(store / "a/index")
+        start_and_check_old_keys("--replace", "a")
+        repair_and_wait_for_new_keys()
+
+    def test_a_returning_disk_with_the_old_mirror_revives_no_secret_key(self):
         store = self.local_machine()
         store.start("a", "b", "c", "--replicas", "2", env=ROOT_KEY)
         old = [OLD_ROOT, add_key(store, "app")]
@@ -131,9 +154,9 @@ class OneMachine(ServerTest):
         (store / "a/security/credentials").unlink()
         with racing():
             store.start("a", "b", "c", env=ROOT_KEY)
-        self.assertEqual(statuses(store, old + saved(store / "keys")), [403, 403, 200, 200])
+        assert_replaced(store, old=old, new=credentials_in(store / "keys"), count=2)
 
-    def test_the_operators_own_files(self):
+    def test_the_operators_own_files_are_reported_and_revive_no_secret_key(self):
         store = self.local_machine()
         (store / "own").write_text("owner old-secret keys\n")
         (store / "hooks").write_text(f"audit http://{store.host}:{store.port}/ a-token\n")
@@ -150,9 +173,9 @@ class OneMachine(ServerTest):
         # The operator's unchanged file does not bring its old secret key back.
         with racing():
             store.restart("a")
-        self.assertEqual(statuses(store, ["owner:old-secret", *saved(store / "keys")]), [403, 200])
+        assert_replaced(store, old=["owner:old-secret"], new=credentials_in(store / "keys"), count=1)
 
-    def test_the_cluster_secret_and_the_mirror_are_lost(self):
+    def test_objects_survive_the_loss_of_the_cluster_secret_and_the_mirror(self):
         store = self.local_machine()
         store.start("a", env=ROOT_KEY)
         self.expect(store.request("PUT", "/photos/a", b"kept"), 201)
@@ -164,7 +187,7 @@ class OneMachine(ServerTest):
             store.start("a")
             store.run_larder("key", "discard", "--force")
         owner = add_key(store, "owner", "--permissions", "keys")
-        self.assertEqual(statuses(store, [OLD_ROOT, owner]), [403, 200])
+        assert_replaced(store, old=[OLD_ROOT], new=[owner], count=1)
         self.assertEqual(store.run_larder("get", "/photos/a", "-").stdout_bytes, b"kept")
 
 
@@ -239,8 +262,9 @@ class TwoMasters(SeparateMasters, MastersTest):
         for response in responses + [fetch(*ticket) for ticket in tickets]:
             self.assertIn(b"have been rotated", self.expect(response, 503).body)
         self.expect(session.get("/bucket"), 403)
+        [new] = credentials_in(file)
         for request in requests:
-            self.expect(fetch(*redirect(*saved(file), *request)), 200, 201)
+            self.expect(fetch(*redirect(new, *request)), 200, 201)
         for watch in watches:
             self.assert_ends_without_event(watch)
 
@@ -248,7 +272,8 @@ class TwoMasters(SeparateMasters, MastersTest):
 class TwoShards(SeparateMasters, ShardsTest):
     def test_interruptions_of_a_caller_who_is_rotated_too(self):
         store = self.new_store(Guarded, **self.options())
-        caller, file = self.add_key(store.master, "caller"), pathlib.Path(store.path("keys"))
+        caller = self.add_key(store.master, "caller")
+        file = pathlib.Path(store.path("keys"))
         relay = self.enterContext(LossyRelay(store.master.port))
 
         def rotate(*args, **options):
@@ -263,8 +288,8 @@ class TwoShards(SeparateMasters, ShardsTest):
         started.put(process)
         wait_for("the command has ended", lambda: process.poll() is not None)
         self.assertEqual(process.returncode, -signal.SIGKILL)
-        first = saved(file)
-        self.assertEqual(statuses(store.master, [caller, *first]), [403, 200])
+        first = credentials_in(file)
+        assert_replaced(store.master, old=[caller], new=first, count=1)
 
         # A run that is killed after its rename leaves only the renamed file. The next run finds the
         # caller's current secret key there, and succeeds although its first request is lost.
@@ -273,36 +298,43 @@ class TwoShards(SeparateMasters, ShardsTest):
         rotate("--json")
 
         # If a response is lost, the run also rotates an access key that was added meanwhile.
-        old = [caller, *first, *saved(file)]
-        relay.lose_response(ROTATE, meanwhile=lambda: old.append(self.add_key(store.master, "late")))
+        [second] = credentials_in(file)
+        late = []
+
+        def add_late_key():
+            late.append(self.add_key(store.master, "late"))
+
+        relay.lose_response(ROTATE, meanwhile=add_late_key)
         report = rotate("--json").json()
         self.assertEqual(report["unchanged"],
                          [{"secret": "secret_key", "name": ROOT[0]}, {"secret": "offsite_credentials"}])
         # The caller's three former secret keys are revoked, and so is the first one of "late".
-        self.assertEqual(statuses(store.master, old + saved(file)), [403] * 4 + [200] * 2)
-        self.assertEqual([saved(file.with_name(f"keys.old-{n}"))[0] for n in (1, 2)], old[1:3])
+        self.assertEqual(len(late), 1)
+        assert_replaced(store.master, old=[caller, *first, second, *late], new=credentials_in(file), count=2)
+        self.assertEqual(credentials_in(file.with_name("keys.old-1"))[0], first[0])
+        self.assertEqual(credentials_in(file.with_name("keys.old-2"))[0], second)
 
         # A rotation through either shard takes effect on both.
         store.join(store.master_options)
         for through in store.shards:
-            old = saved(file)
+            old = credentials_in(file)
             watches = [self.watch(shard, old[0]) for shard in store.shards]
-            said = self.key_command(through.url, caller, "rotate-all", file).stdout
+            printed = self.key_command(through.url, caller, "rotate-all", file).stdout
             # Root is not rotated, because the master's own credentials file defines it.
-            self.assertIn("Rotated 2 access keys, but NOT the 1 in", said)
-            self.expect(fetch("PUT", f"{through.url}/{through.name}", b"a", basic(saved(file)[0]),
-                              follow=True), 201)
+            self.assertIn("Rotated 2 access keys, but NOT the 1 in", printed)
+            new_user = credentials_in(file)[0]
+            self.expect(fetch("PUT", f"{through.url}/{through.name}", b"a", basic(new_user)), 201)
             for watch in watches:
                 self.assert_ends_without_event(watch)
             for shard in store.shards:
-                self.assertEqual(statuses(shard, old + saved(file)), [403, 403, 200, 200])
+                assert_replaced(shard, old=old, new=credentials_in(file), count=2)
 
         # A full disk leaves the secret keys in force only in a renamed file.
-        in_force = saved(file)
+        in_force = credentials_in(file)
         # A file size limit of 0 makes every write to a file fail.
         full_disk = ["sh", "-c", 'trap "" XFSZ; ulimit -f 0; exec "$@"', "sh"]
         self.assertIn(f"{file}.old-*", rotate(prefix=full_disk, exit_status=1).stderr)
-        self.assertIn(in_force, map(saved, file.parent.glob("keys.old-*")))
+        self.assertIn(in_force, [credentials_in(path) for path in file.parent.glob("keys.old-*")])
 
 
 class Release16(ServerTest):
@@ -312,12 +344,12 @@ class Release16(ServerTest):
             store.program = program
             store.start("a", "--secret", "secret", env=ROOT_KEY)
 
-        def warns():
+        def status_demands_rotation(root=OLD_ROOT):
             health = fetch("GET", store.url + "/admin/status", None, basic(root))
             self.assertEqual(health.status, 200)
             return b"the old secret keys still work" in health.body
 
-        earlier, root = build_release(RELEASE_1_6) + "/larder", OLD_ROOT
+        earlier = build_release(RELEASE_1_6) + "/larder"
         store = self.local_machine()
         store.start("a", env=ROOT_KEY)
 
@@ -326,23 +358,23 @@ class Release16(ServerTest):
         write_secret(store)
         restart_with(LARDER)
         old = [OLD_ROOT, add_key(store, "app")]
-        wait_for("the status warns", warns, ignoring=OSError, every=0.1)
+        wait_for("the status warns", status_demands_rotation, ignoring=OSError, every=0.1)
 
         # The earlier release opens the access keys, and stores them again with the demand.
         restart_with(earlier)
         old.append(add_key(store, "later"))
         self.assertEqual(statuses(store, old), [200] * 3)
         restart_with(LARDER)
-        wait_for("the status still warns", warns, ignoring=OSError, every=0.1)
+        wait_for("the status still warns", status_demands_rotation, ignoring=OSError, every=0.1)
 
         # Its rotation meets the demand.
         restart_with(earlier)
         store.run_larder("key", "rotate-all", store / "keys")
-        new = saved(store / "keys")
-        root = next(user for user in new if user.startswith("root:"))
+        new = credentials_in(store / "keys")
+        new_root = next(user for user in new if user.startswith("root:"))
         restart_with(LARDER)
-        self.assertEqual(statuses(store, old + new), [403] * 3 + [200] * 3)
-        self.assertFalse(warns())
+        assert_replaced(store, old=old, new=new, count=3)
+        self.assertFalse(status_demands_rotation(new_root))
 
 
 class Release14(SeparateMasters, MastersTest, ShardsTest):
@@ -356,7 +388,7 @@ class Release14(SeparateMasters, MastersTest, ShardsTest):
 
     def rotate(self, server, file):
         self.key_command(server.url, ":".join(ROOT), "rotate-all", file, "--json")
-        return saved(pathlib.Path(file))[0]
+        return credentials_in(pathlib.Path(file))[0]
 
     def check_redirect(self, server, key, old, new):
         """Checks that the server accepts only `new`, and that the ticket in its redirect works at the other
@@ -366,36 +398,37 @@ class Release14(SeparateMasters, MastersTest, ShardsTest):
             return response.status == 307 and fetch("PUT", response.headers["location"], b"a").status == 201
 
         wait_for("the other release accepts the ticket", is_stored)
-        self.assertEqual(statuses(server, [old, new]), [403, 200])
+        assert_replaced(server, old=[old], new=[new], count=1)
 
-    def test_as_follower_and_as_leader(self):
+    def test_release_1_4_obeys_a_rotation_as_follower_and_refuses_it_as_leader(self):
         cluster = self.new_masters(masters=2, etcds=1, **self.options())
-        current, released = cluster.leader_and_follower(ROOT)
-        self.downgrade(released)
+        current, earlier = cluster.leader_and_follower(ROOT)
+        self.downgrade(earlier)
         old = self.add_key(current, "app")
 
         # As a follower, the earlier release obeys a rotation.
         new = self.rotate(current, cluster.path("keys"))
-        self.check_redirect(released, "/a", old, new)
+        self.check_redirect(earlier, "/a", old, new)
 
         # As the leader, it makes a rotation fail and leaves the secret keys as they were.
         current.stop()
         # A follower would redirect the DELETE, whereas the leader reports the missing key.
         wait_for("the earlier release leads",
-                 lambda: fetch("DELETE", released.url + "/k", None, basic(new), follow=False).status == 404)
-        self.add_key(released, "other")
+                 lambda: fetch("DELETE", earlier.url + "/k", None, basic(new), follow=False).status == 404)
+        self.add_key(earlier, "other")
         current.start()
         refusal = self.key_command(current.url, new, "rotate-all", cluster.path("keys"), exit_status=1).stderr
         self.assertIn("upgrade all masters", refusal)
         self.check_redirect(current, "/b", old, new)
 
-    def test_as_shard(self):
+    def test_a_shard_of_release_1_4_obeys_a_rotation(self):
         store = self.new_store(Guarded, **self.options())
-        current, released = store.master, store.join(store.master_options)
-        self.downgrade(released)
+        current = store.master
+        earlier = store.join(store.master_options)
+        self.downgrade(earlier)
         store.wait_connected()
         old = self.add_key(current, "app")
         new = self.rotate(current, store.path("keys"))
-        self.add_key(released, "other")
-        self.check_redirect(released, store.key_of(current), old, new)
-        self.check_redirect(current, store.key_of(released), old, new)
+        self.add_key(earlier, "other")
+        self.check_redirect(earlier, store.key_of(current), old, new)
+        self.check_redirect(current, store.key_of(earlier), old, new)
