@@ -22,12 +22,13 @@ from sessions import policy, statement
 from waiting import wait_for, wait_for_log
 
 # The keys of these internal objects begin with these prefixes.
-SETTINGS, SIDECARS = "/admin/s3/c/", "/admin/s3/h"
+SETTINGS = "/admin/s3/c/"
+SIDECARS = "/admin/s3/h"
 
 
 class LostSidecars(RebuildTest):
     def setUp(self):
-        """Stores a version with a legal hold, and a bucket with versioning.
+        """Stores a version with a legal hold, and the bucket `self.other`, which has versioning.
 
         `self.files` has the paths of the version's sidecar and of the bucket's settings.
         """
@@ -41,17 +42,21 @@ class LostSidecars(RebuildTest):
         self.files = files_of(self.cluster, SIDECARS) + files_of(self.cluster, SETTINGS + "other")
         self.assertEqual(len(self.files), 2)
 
-    def quarantine(self, paths):
+    def corrupt_and_read(self, paths):
         """Corrupts the files, and reads each from the volume server, which then finds the corruption."""
         volume = self.cluster.volumes[0]
         for path in paths:
             corrupt_start(path)
             self.cluster.client.request("GET", volume.url + path[len(volume.dir):], follow=False)
 
-    def wait_gone(self, paths):
+    def quarantine_and_rebuild(self, paths):
+        """Rebuilds the index while these files are in quarantine, and returns the report of their loss."""
+        self.cluster.master.stop()  # A running master would write the files again.
+        self.corrupt_and_read(paths)
         wait_for("the files are in quarantine", lambda: not any(map(os.path.exists, paths)))
+        return self.rebuild(self.cluster, status=1)
 
-    def test_the_scrub_rewrites_them_from_the_index(self):
+    def test_the_scrub_rewrites_corrupt_sidecars_and_settings_from_the_index(self):
         contents = list(map(self.read, self.files))
         for path in self.files:
             corrupt_start(path)
@@ -65,7 +70,7 @@ class LostSidecars(RebuildTest):
         self.verify(self.cluster)
         self.rebuild(self.cluster)
         self.assertEqual(text(self.read_back(self.other, versioning=""), "Status"), "Enabled")
-        self.read_back(self.object_key)
+        self.read_back(self.object_key)  # This waits until the master serves the bucket.
         self.is_locked(self.version)
 
     def check_protected_until_set_again(self):
@@ -74,8 +79,8 @@ class LostSidecars(RebuildTest):
         # The object can be read, but nothing that the lost files may have forbidden is allowed.
         self.assertEqual(self.read_back(self.object_key).body, b"value")
         self.ok(self.s3.put(self.object_key, tagging("t"), tagging=""))
-        self.assertIn(b"lock was lost",
-                      self.expect(self.s3.delete(self.object_key, versionId=self.version), 503).body)
+        refusal = self.expect(self.s3.delete(self.object_key, versionId=self.version), 503)
+        self.assertIn(b"lock was lost", refusal.body)
         self.expect(self.s3.put(self.other + "/k", b"overwritten"), 503)
         self.expect(store.delete(self.other + "/k"), 503)
         store.run_larder("verify", exit_status=1)
@@ -87,21 +92,19 @@ class LostSidecars(RebuildTest):
         self.assert_object(self.other + "/k", b"value")
         self.verify(store)
 
-    def test_a_rebuild_finds_them_only_in_the_quarantine(self):
-        self.cluster.master.stop()
-        self.quarantine(self.files)
-        self.wait_gone(self.files)
-        self.assertIn("in quarantine", self.rebuild(self.cluster, status=1))
+    def test_objects_stay_protected_if_a_rebuild_finds_the_files_only_in_quarantine(self):
+        report = self.quarantine_and_rebuild(self.files)
+
+        self.assertIn("in quarantine", report)
         self.check_protected_until_set_again()
+
+        # The new settings survive the next rebuild.
         self.rebuild(self.cluster)
         self.assertEqual(text(self.read_back(self.other, versioning=""), "Status"), "Enabled")
 
     def test_deleting_a_setting_replaces_lost_settings_with_credentials_too(self):
         store = self.cluster
-        store.master.stop()
-        self.quarantine(self.files)
-        self.wait_gone(self.files)
-        self.rebuild(store, status=1)
+        self.quarantine_and_rebuild(self.files)
 
         # The store gets credentials, and an admin deletes one setting of the bucket.
         store.master.stop()
@@ -113,10 +116,7 @@ class LostSidecars(RebuildTest):
 
     def test_lost_tags_do_not_lift_a_users_deny(self):
         store = self.cluster
-        store.master.stop()
-        self.quarantine(self.files)
-        self.wait_gone(self.files)
-        self.rebuild(store, status=1)
+        self.quarantine_and_rebuild(self.files)
 
         # Ann may not read objects with the tag t=secret.
         secret = {"StringEquals": {"s3:ExistingObjectTag/t": "secret"}}
@@ -128,67 +128,66 @@ class LostSidecars(RebuildTest):
                              f"policy#p unused download #+iam document={rules.replace(' ', '')}\n")
         store.master.argv += ["--credentials", accounts]
         store.start_master()
-        self.s3, ann = (endpoint_of(store.master, account=(name, "pw")) for name in ("root", "ann"))
+        self.s3 = endpoint_of(store.master, account=("root", "pw"))
+        ann = endpoint_of(store.master, account=("ann", "pw"))
 
         # She can read neither the object whose tags are lost, nor its copy.
         self.assertEqual(self.read_back(self.object_key).body, b"value")
-        self.assertIn(b"tags were lost", self.expect(ann.get(self.object_key), 403).body)
+        refusal = self.expect(ann.get(self.object_key), 403)
+        self.assertIn(b"tags were lost", refusal.body)
         self.ok(self.put_legal_hold("OFF"))
         self.ok(self.s3.put(self.object_key + "-copy", None, {"x-amz-copy-source": self.object_key}))
-        self.assertEqual([ann.get(key).status for key in (self.object_key, self.object_key + "-copy")],
-                         [403, 403])
+        self.expect(ann.get(self.object_key), 403)
+        self.expect(ann.get(self.object_key + "-copy"), 403)
 
-        # New tags end the doubt.
+        # She can read the object once it has new tags.
         self.ok(self.s3.put(self.object_key, tagging("open"), tagging=""))
         self.assertEqual(self.ok(ann.get(self.object_key)).body, b"value")
 
-    def test_a_restore_finds_that_they_have_vanished(self):
+    def test_objects_stay_protected_if_a_restore_finds_that_the_files_have_vanished(self):
         backup, _ = self.backup(self.cluster)
         self.lose_index(self.cluster)
         for path in self.files:
             os.remove(path)
         self.start_restored(self.cluster, backup)
-        self.assertRegex(self.repair(self.cluster, status=1), r"lost +2 ")
+
+        report = self.repair(self.cluster, status=1)
+
+        self.assertRegex(report, r"lost +2 ")
         self.check_protected_until_set_again()
 
-    def test_the_sidecar_of_an_earlier_object_with_the_same_file_name(self):
+    def test_a_quarantined_sidecar_of_a_deleted_object_does_not_affect_its_successor(self):
         store = self.cluster
-        plain = self.plain_bucket("/plain")
-        again, lost = plain + "/again", plain + "/lost"
+        self.plain_bucket("/plain")
 
-        def tag(key):
-            """Stores an object and changes its tags, and returns a list with the path of its sidecar."""
+        def put_with_sidecar(key):
+            """Stores an object and changes its tags, and returns the path of its sidecar."""
             self.ok(self.s3.put(key, b"value", {"x-amz-tagging": "t=first"}))
             self.ok(self.s3.put(key, tagging("changed"), tagging=""))
-            paths = files_of(store, SIDECARS + key)
-            self.assertEqual(len(paths), 1)
-            return paths
+            [sidecar] = files_of(store, SIDECARS + key)
+            return sidecar
 
         # Both keys leave a sidecar in the quarantine, and are then deleted.
-        paths = tag(again) + tag(lost)
-        self.quarantine(paths)
+        sidecars = [put_with_sidecar("/plain/again"), put_with_sidecar("/plain/lost")]
+        self.corrupt_and_read(sidecars)
         wait_for_log(store.master, "rewrite-from-index", count=2)
-        wait_for("the sidecars are rewritten", lambda: all(map(os.path.exists, paths)))
+        wait_for("the sidecars are rewritten", lambda: all(map(os.path.exists, sidecars)))
         store.wait_idle()
-        for key in (again, lost):
-            self.expect(self.s3.delete(key), 204)
+        self.expect(self.s3.delete("/plain/again"), 204)
+        self.expect(self.s3.delete("/plain/lost"), 204)
         store.wait_idle()
 
-        # Both keys are used again. Only `lost` gets a new sidecar, which is quarantined too.
-        self.ok(self.s3.put(again, b"value", {"x-amz-tagging": "t=second"}))
-        paths = tag(lost)
-        store.master.stop()
-        self.quarantine(paths)
-        self.wait_gone(paths)
+        # Both keys are used again. Only /plain/lost gets a new sidecar, which is quarantined too.
+        self.ok(self.s3.put("/plain/again", b"value", {"x-amz-tagging": "t=second"}))
+        new_sidecar = put_with_sidecar("/plain/lost")
+        self.quarantine_and_rebuild([new_sidecar])
 
-        # The rebuild does not take the old sidecar for a loss of the new object's tags.
-        self.rebuild(store, status=1)
-        self.assertEqual(self.tags(again), ["second"])
-        self.assertEqual(self.tags(lost), [])
+        self.assertEqual(self.tags("/plain/again"), ["second"])
+        self.assertEqual(self.tags("/plain/lost"), [])
 
 
 class DeletedSidecars(RebuildTest):
-    def restore_with_a_leftover(self):
+    def test_a_restore_removes_the_sidecar_of_a_deleted_version(self):
         """The delete is acknowledged before the janitor removes the sidecar or stores its tombstone."""
         store = self.start_s3_store(volumes=2, replicas=2)
         version = self.put()
@@ -201,19 +200,20 @@ class DeletedSidecars(RebuildTest):
         backup, _ = self.backup(store)
         self.lose_index(store)
 
-        # The second volume loses the sidecar's tombstone.
+        # The second volume loses the sidecar's tombstone, which is the file that records its deletion.
         store.volumes[1].stop()
         for path in glob.glob(store.volumes[1].dir + "/*/.larder/tombstones/*/*/*"):
-            if key_of_path("/".join(path.split("/")[-3:]))[0].endswith(b"s"):  # A sidecar's key ends in "s".
+            name = "/".join(path.split("/")[-3:])
+            key = key_of_path(name)[0]
+            if key.endswith(b"s"):  # A sidecar's key ends in "s".
                 os.remove(path)
         start_together(store.volumes)
         self.assertTrue(files_of(store, SIDECARS + self.object_key))
-        self.start_restored(store, backup)
-        return store
 
-    def test_a_restore_removes_one_that_the_janitor_had_not_reached(self):
-        store = self.restore_with_a_leftover()
-        self.assertNotIn("uncertain", self.repair(store))
+        self.start_restored(store, backup)
+        report = self.repair(store)
+
+        self.assertNotIn("uncertain", report)
         store.settle()
         self.assertEqual(files_of(store, SIDECARS + self.object_key), [])
         self.verify(store)

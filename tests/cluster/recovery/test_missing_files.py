@@ -2,7 +2,7 @@
 
 To give up a volume (`remove-volume --lost`) is to tell the store that it will not return. The procedure lists
 the files of unreadable objects with `larder verify --missing-files`, and copies them from the old disk with
-rsync. fill() stores the keys /heal/0, /heal/1 and so on.
+rsync.
 """
 import os
 import shutil
@@ -12,6 +12,7 @@ from command_runner import ANY
 from harness import file_path
 from healing import HealingTest
 from old_disks import RSYNC_STEPS
+from s3 import MIB
 from waiting import wait_for
 
 PAGE, HEADING = RSYNC_STEPS
@@ -28,16 +29,24 @@ class MissingFilesTest(HealingTest):
         procedures.run(store, PAGE, HEADING, fill, findings=True)
         return store.run_larder("verify", "--missing-files", exit_status=ANY).stderr
 
-    def test_a_disk_that_was_given_up(self):
+    def test_the_procedure_brings_back_all_objects_except_the_deleted_ones(self):
         store = self.new_cluster(volumes=1, subvolumes=1, master_options=["--grace", "0s", "--overwrite"])
         old = store.volumes[0]
-        # A file's name is its key in base64. The additions are an overwrite, a name with "/", a name that is
-        # split into directories, and an object that is large enough to have block checksums.
-        values = self.fill(store, 4) | {"/heal/3": b"second", "/???": b"slash", "/" + "long" * 100: b"long",
-                                        "/large": os.urandom(2 << 20)}
-        for key in list(values)[3:]:
-            self.soon(lambda key=key: store.put(key, values[key]), 201, 204)
-        self.soon(lambda: store.request("UNLINK", "/heal/2"), 204)
+        values = {}
+
+        def put(key, value):
+            self.soon(lambda: store.put(key, value), 201, 204)
+            values[key] = value
+
+        for key in "/deleted", "/reused", "/unlinked", "/overwritten":
+            values[key] = os.urandom(3000)
+            self.expect(store.put(key, values[key]), 201)
+        put("/overwritten", b"second")
+        put("/???", b"slash")  # A file's name is its key in base64, which contains a slash here.
+        put("/" + "long" * 100, b"long")  # This name is split into directories.
+        put("/large", os.urandom(2 * MIB))  # This object has block checksums.
+        self.soon(lambda: store.request("UNLINK", "/unlinked"), 204)
+        del values["/unlinked"]
         store.settle()
         self.assertEqual(self.missing_files(store), [])
 
@@ -52,13 +61,13 @@ class MissingFilesTest(HealingTest):
 
         # The volume is given up. Two of its keys are deleted, and one of those is used again.
         store.run_larder("remove-volume", "--lost", "--yes", old.address)
-        for key in "/heal/0", "/heal/1":
+        for key in "/deleted", "/reused":
             self.soon(lambda key=key: store.delete(key), 204)
             wait_for("the deletion has left no trace", lambda key=key: not store.record(key))
-            files.remove(file_path(key)[1:])
-        del values["/heal/0"], values["/heal/2"]
-        values["/heal/1"] = b"rewritten"
-        self.soon(lambda: store.put("/heal/1", b"rewritten"), 201)
+            files.remove(file_path(key).removeprefix("/"))
+        del values["/deleted"]
+        values["/reused"] = b"rewritten"
+        self.soon(lambda: store.put("/reused", b"rewritten"), 201)
 
         # The deleted objects' files are not listed as missing.
         self.expect(store.get("/large"), 503)
@@ -66,19 +75,26 @@ class MissingFilesTest(HealingTest):
         self.assertEqual(self.missing_files(store, exit_status=1), files)
         report = store.run_larder("verify", "--settle", "1ms", exit_status=1).stdout
         self.assertRegex(report, "missing +/large on " + old.address)
-        store.run_larder("verify", "--missing-files", "--repair", exit_status=2)  # These options conflict.
 
         # The procedure brings back the other objects.
-        self.assertIn("larder: 0 keys that cannot be read\n", self.follow_procedure(store, old.dir, new))
+        summary = self.follow_procedure(store, old.dir, new)
+        self.assertIn("larder: 0 keys that cannot be read\n", summary)
         self.assertEqual(sorted(store.list()["keys"]), sorted(values))
-        self.assertEqual(store.list(what="unlinked")["keys"], ["/heal/2"])
+        self.assertEqual(store.list(what="unlinked")["keys"], ["/unlinked"])
         for key, value in values.items():
             self.assertEqual(self.expect(store.get(key), 200).body, value)
         self.verify(store)
 
-    def test_a_deleted_predecessor_does_not_stay(self):
+    def test_missing_files_cannot_be_combined_with_repair(self):
+        store = self.new_cluster(volumes=1, subvolumes=1)
+
+        store.run_larder("verify", "--missing-files", "--repair", exit_status=2)
+
+    def test_the_file_of_a_deleted_predecessor_is_set_aside(self):
         store = self.new_cluster(volumes=1, subvolumes=1, master_options=["--grace", "0s"])
         lost = store.volumes[0]
+
+        # The directory "old" gets a copy of the key's first object.
         path = file_path("/key")
         self.soon(lambda: store.put("/key", b"before"), 201)
         os.makedirs(os.path.dirname(store.path("old") + path))
@@ -94,6 +110,7 @@ class MissingFilesTest(HealingTest):
         store.run_larder("remove-volume", "--lost", "--yes", lost.address)
 
         # The old disk's file is set aside, because it belongs to the deleted object.
-        self.assertIn("1 key that cannot be read", self.follow_procedure(store, store.path("old"), new))
+        summary = self.follow_procedure(store, store.path("old"), new)
+        self.assertIn("1 key that cannot be read", summary)
         self.assertFalse(store.files(new))
         self.assertTrue(os.path.exists(store.path("aside") + path))

@@ -20,17 +20,20 @@ from command_runner import run_command
 from harness import BIN
 from kinds import succeeded
 from offsite_drill import ODD_NAMES, Host, configure, needs_rclone, new_directory
-from s3 import texts
+from s3 import MIB, texts
 from supervised import ServerTest
 from waiting import wait_for
 
 
 def files_below(directory):
+    """Returns the modification time and the content of each file."""
     return {path: (path.stat().st_mtime_ns, path.read_bytes())
             for path in directory.rglob("*") if path.is_file()}
 
 
 class CopyTest(ServerTest):
+    """Each test has a `host` with a store, its client `s3`, the bucket "docs", and an empty `target`."""
+
     def setUp(self):
         super().setUp()
         self.host = Host(self).start_store()
@@ -42,6 +45,7 @@ class CopyTest(ServerTest):
         return self.host.larder("offsite", *args, **options)
 
     def put(self, objects, headers=None):
+        """Stores a dictionary of names and contents in the bucket, and returns that dictionary."""
         for name, body in objects.items():
             succeeded(self.s3.put("/docs/" + name, body, headers or {}))
         return objects
@@ -51,7 +55,7 @@ class CopyTest(ServerTest):
             succeeded(self.s3.delete("/docs/" + name))
 
     def set_up_nightly_copy(self, *names, **options):
-        """Stores an object for each name, makes the first copy, and returns the objects."""
+        """Stores "content of NAME" under each name, makes the first copy, and returns the objects."""
         stored = self.put({name: b"content of " + name.encode() for name in names})
         self.offsite("setup", self.target, "--nightly", **options)
         return stored
@@ -63,13 +67,13 @@ class CopyTest(ServerTest):
         """Returns the directories of the nights in the copy, oldest first."""
         return sorted((self.target / "@larder/nights").glob("2*"))
 
-    def pass_days(self, days, count=None):
+    def age_nights(self, days, count=None):
         """Makes the oldest `count` nights, or all of them, that much older."""
         for night in self.nights()[:count]:
             date = datetime.date.fromisoformat(night.name[:10]) - datetime.timedelta(days)
             night.rename(night.with_name(f"{date}{night.name[10:]}"))
 
-    def contents(self):
+    def objects_in_store(self):
         names = texts(succeeded(self.s3.get("/docs")), "Contents/Key")
         return {name: self.s3.get("/docs/" + name).body for name in names}
 
@@ -82,16 +86,26 @@ class CopyTest(ServerTest):
         path.write_bytes(content)
         os.utime(path, ns=(before.st_atime_ns, before.st_mtime_ns))
 
-    def before_rclone(self, verb, script):
-        """Makes the next rclone with this verb run a line of bash first, in the host's environment."""
-        wrapper, armed = self.host.home / "rclone", self.host.home / "armed"
-        armed.write_text(script)
-        env = shlex.join(f"{name}={value}" for name, value in self.host.env.items())
-        wrapper.write_text(f'#!/bin/bash\nif [[ " $* " == *" {verb} "* && -e {armed} ]]; then\n'
-                           f'mv {armed} {armed}.sh; env -i {env} bash {armed}.sh >&2 || exit\nfi\n'
-                           f'exec {shutil.which("rclone")} "$@"\n')
+    def wrap_rclone(self, script):
+        """Makes the host's rclone run a bash script first, and returns the wrapper's path."""
+        wrapper = self.host.home / "rclone"
+        wrapper.write_text(f'#!/bin/bash\n{script}\nexec {shutil.which("rclone")} "$@"\n')
         wrapper.chmod(0o755)
         self.host.env["PATH"] = f"{self.host.home}:{os.environ['PATH']}"
+        return wrapper
+
+    def before_rclone(self, verb, script):
+        """Makes the next rclone with this verb run a line of bash first, in the host's environment."""
+        pending = self.host.home / "armed"
+        pending.write_text(script)
+        environment = shlex.join(f"{name}={value}" for name, value in self.host.env.items())
+        # Renaming the script makes it run only once.
+        self.wrap_rclone(f"""
+            if [[ " $* " == *" {verb} "* && -e {pending} ]]; then
+                mv {pending} {pending}.sh
+                env -i {environment} bash {pending}.sh >&2 || exit
+            fi
+        """)
 
 
 @needs_rclone
@@ -100,19 +114,20 @@ class Nights(CopyTest):
         stored = self.set_up_nightly_copy("a", "b/c", "b/d")
 
         # An application's key overwrites and deletes objects, and three nights copy that.
-        self.s3 = self.host.s3_as(self.host.add_key("app", "--bucket", "docs"))
+        application = self.host.add_key("app", "--bucket", "docs")
+        self.s3 = self.host.s3_as(application)
         self.put({name: body.upper() for name, body in stored.items()})
         self.delete("b/d")
         for _ in range(3):
             self.run_night()
         self.assertEqual((self.target / "docs/a").read_bytes(), b"CONTENT OF A")
 
-        # The nights are made a day apart, and the oldest is restored.
+        # The four nights become 3, 2, 1 and 0 days old. Only the oldest has the original objects.
         for count in 1, 2, 3:
-            self.pass_days(1, count)
+            self.age_nights(days=1, count=count)
         self.assertIn("use --at " + self.nights()[0].name, self.offsite("restore", "docs/b/d", exit_status=1))
         self.assertIn("verified 3 objects", self.offsite("restore", "--at", "3d", "--overwrite", "--yes"))
-        self.assertEqual(self.contents(), stored)
+        self.assertEqual(self.objects_in_store(), stored)
 
     def test_a_change_of_metadata_leaves_the_earlier_night_alone(self):
         self.put({"a": b"same"}, {"x-amz-meta-mtime": "1000", "x-amz-meta-draft": "1"})
@@ -121,19 +136,31 @@ class Nights(CopyTest):
         self.host.env["RCLONE_INPLACE"] = "true"  # This asks rclone to overwrite files in place.
         self.assertIn("1 object copied", self.run_night())
 
-        files = [night / "docs/a" for night in self.nights()]
-        self.assertEqual([(file.stat().st_mtime, os.getxattr(file, "user.draft")) for file in files],
-                         [(1000, b"1"), (2000, b"2")])
+        first_night, second_night = self.nights()
+        self.assertEqual((first_night / "docs/a").stat().st_mtime, 1000)
+        self.assertEqual(os.getxattr(first_night / "docs/a", "user.draft"), b"1")
+        self.assertEqual((second_night / "docs/a").stat().st_mtime, 2000)
+        self.assertEqual(os.getxattr(second_night / "docs/a", "user.draft"), b"2")
+
         # The copy and both nights share the unchanged file.
         self.assertEqual((self.target / "docs/b").stat().st_nlink, 3)
 
-    def test_a_copy_without_a_list_is_linked_before_its_first_change(self):
+    def set_up_copy_without_list_or_nights(self):
+        """Returns the two objects that the copy has."""
         stored = self.put({"a": b"first", "b": b"other"})
         self.offsite("setup", self.target, "--nightly", "--keep", "0")
         (self.target / "@larder/list").unlink()
+        return stored
+
+    def test_the_commands_explain_a_missing_list_night_or_directory(self):
+        self.set_up_copy_without_list_or_nights()
+
         self.assertIn("no list yet", self.offsite("check", exit_status=1))
         self.assertIn("keeps no old versions", self.offsite("restore", "--at", "1d", exit_status=1))
         self.assertIn("is mounted", self.offsite("check", self.target / "no", "--at", "1d", exit_status=1))
+
+    def test_a_copy_without_a_list_is_linked_before_its_first_change(self):
+        stored = self.set_up_copy_without_list_or_nights()
 
         # Without a history, the job overwrites only a file that is older than its object. The link
         # comes in a later second than the object, and must not make the file seem newer.
@@ -143,7 +170,7 @@ class Nights(CopyTest):
         self.assertIn("1 object copied", self.offsite("setup", self.target, "--nightly", "--keep", "30d"))
         output = self.offsite("restore", "--at", self.nights()[0].name, "--overwrite", "--yes")
         self.assertIn("2 files unchecked", output)
-        self.assertEqual(self.contents(), stored)
+        self.assertEqual(self.objects_in_store(), stored)
 
     def test_a_directory_preserves_the_metadata_of_s3fs(self):
         s3fs = {"uid": "1234", "gid": "0", "mode": "33188", "atime": "1700000000", "larder-uid": "own"}
@@ -153,31 +180,38 @@ class Nights(CopyTest):
         self.delete("a", "plain")
 
         self.offsite("restore")
-        for name, wanted in ("a", s3fs), ("plain", dict.fromkeys(s3fs)):
-            headers = self.s3.head("/docs/" + name).headers
-            self.assertEqual({name: headers.get("x-amz-meta-" + name) for name in s3fs}, wanted)
 
-    def test_seven_expired_days_stay(self):
+        # The object from s3fs has its metadata back, and the plain object has gained none.
+        s3fs_headers = self.s3.head("/docs/a").headers
+        plain_headers = self.s3.head("/docs/plain").headers
+        for name, value in s3fs.items():
+            self.assertEqual(s3fs_headers.get("x-amz-meta-" + name), value)
+            self.assertIsNone(plain_headers.get("x-amz-meta-" + name))
+
+    def test_the_nights_of_the_last_seven_days_stay_although_they_have_expired(self):
         """The nights of the last seven days that have any never expire. Here, those are today and 4 to 9
         January 2001."""
         self.set_up_nightly_copy("a")
-        first, = self.nights()
+        [first] = self.nights()
         for day in range(1, 10):
             shutil.copytree(first, first.with_name(f"2001-01-0{day}T03:00:00Z"))
         shutil.rmtree(first)
 
         self.run_night()
-        self.assertEqual([night.name[9] for night in self.nights() if night.name < "2002"], list("456789"))
+
+        old_nights = [night.name for night in self.nights() if night.name.startswith("2001")]
+        self.assertEqual(old_nights, [f"2001-01-0{day}T03:00:00Z" for day in (4, 5, 6, 7, 8, 9)])
 
     @unittest.skipUnless(shutil.which("strace"), "needs strace")
     def test_setup_promises_no_nights_without_hard_links(self):
+        # strace makes every hard link fail, as exFAT does.
         like_exfat = ("strace", "-o", os.devnull, "-e", "inject=link,linkat:error=EPERM",
                       "-E", "LSAN_OPTIONS=detect_leaks=0")  # LeakSanitizer cannot run under strace.
         command = *like_exfat, f"{BIN}/larder", "offsite", "setup", self.target, "--nightly"
         self.assertIn("cannot keep nights", self.host.run(*command, "--keep", "30d", exit_status=1))
         self.assertIn("keeps no old versions", self.host.run(*command))
 
-    def test_nights_behind_crypt(self):
+    def test_a_night_of_an_encrypted_copy_stays_unchanged_and_can_be_restored(self):
         """The target is an rclone remote of the type crypt, which encrypts names and contents."""
         self.host.run("rclone", "config", "create", "usb-vault", "crypt", f"remote={self.target}",
                       "password=phrase", "--obscure")
@@ -185,7 +219,7 @@ class Nights(CopyTest):
         self.offsite("setup", "usb-vault:", "--nightly")
         self.put({"a": b"later"}, {"x-amz-meta-mtime": "1000"})
         self.delete("b")
-        first, = self.nights()
+        [first] = self.nights()
         linked = files_below(first)
 
         self.assertIn("1 object copied, 1 deleted", self.run_night())
@@ -193,7 +227,7 @@ class Nights(CopyTest):
 
         output = self.offsite("restore", "--at", self.nights()[0].name, "--overwrite", "--yes")
         self.assertIn("verified 2 objects", output)
-        self.assertEqual(self.contents(), stored)
+        self.assertEqual(self.objects_in_store(), stored)
 
     def test_a_very_long_path_leaves_the_night_usable(self):
         self.set_up_nightly_copy("a")
@@ -216,19 +250,27 @@ class List(CopyTest):
         (self.target / "docs/missing").unlink()
         self.delete("short", "intact")
 
+        # Both commands name the three faults.
         for command in ["check"], ["restore", "--overwrite", "--yes"]:
             output = self.offsite(*command, exit_status=1)
-            self.assertCountEqual([line for line in output.splitlines() if "in the copy: " in line],
-                                  ["changed in the copy: /docs/flipped", "truncated in the copy: /docs/short",
-                                   "missing in the copy: /docs/missing"])
+            faults = [line for line in output.splitlines() if "in the copy: " in line]
+            self.assertCountEqual(faults, [
+                "changed in the copy: /docs/flipped",
+                "truncated in the copy: /docs/short",
+                "missing in the copy: /docs/missing",
+            ])
+
+        # Of the two deleted objects, only the intact one has returned. No object was replaced.
         del stored["short"]
-        self.assertEqual(self.contents(), stored)
+        self.assertEqual(self.objects_in_store(), stored)
+
         # The restore has paused the copy job, and its failure leaves the job paused.
         self.assertIn("paused", self.run_night(exit_status=1))
         self.assertIn("last attempt failed", self.host.larder("status"))
 
+        # --salvage restores the three bytes that are left of the truncated file.
         self.assertNotIn("verified", self.offsite("restore", "docs/short", "--salvage", exit_status=1))
-        self.assertEqual(self.contents()["short"], b"con")
+        self.assertEqual(self.objects_in_store()["short"], b"con")
 
     def test_a_file_that_a_power_cut_has_truncated_replaces_nothing(self):
         """The job has copied two objects, but neither synced their files nor saved its list."""
@@ -239,13 +281,14 @@ class List(CopyTest):
         (self.target / "@larder/list").unlink()
         (self.target / "@larder/list").write_bytes(earlier_list)
 
+        # The truncated file has its object's time, as a finished file would.
         os.truncate(self.target / "docs/torn", 4)
         os.utime(self.target / "docs/torn", (1000, 1000))
         self.put({"sound": b"a later and longer content"})
 
         output = self.offsite("restore", "--overwrite", "--yes", exit_status=1)
         self.assertIn("incomplete in the copy: /docs/torn", output)
-        self.assertEqual(self.contents(), stored)
+        self.assertEqual(self.objects_in_store(), stored)
 
     def test_odd_names_are_checked_without_a_store(self):
         # rclone uses such Unicode symbols to stand for special characters in names, and to quote them.
@@ -268,16 +311,21 @@ class List(CopyTest):
         self.delete("report", "report/1", "new")
 
         output = self.offsite("restore", exit_status=1)
-        for part in "is from 2", "never copied: /docs/report/1", "never copied: /docs/a//b", "verified 2":
-            self.assertIn(part, output)
+        self.assertIn("is from 2", output)  # This is the beginning of the copy's date.
+        self.assertIn("never copied: /docs/report/1", output)
+        self.assertIn("never copied: /docs/a//b", output)
+        self.assertIn("verified 2", output)
 
     def test_each_night_checks_and_repairs_other_files(self):
         self.set_up_nightly_copy("a", "b")
-        for name in "ab":
-            self.flip_bit("docs/" + name)
+        self.flip_bit("docs/a")
+        self.flip_bit("docs/b")
 
-        for name in "ab":
-            self.assertRegex(self.run_night(), f"(?s)1 object copied.*corrupt in the copy: /docs/{name}")
+        first_output = self.run_night()
+        second_output = self.run_night()
+
+        self.assertRegex(first_output, "(?s)1 object copied.*corrupt in the copy: /docs/a")
+        self.assertRegex(second_output, "(?s)1 object copied.*corrupt in the copy: /docs/b")
         self.assertIn("Found 2 intact", self.offsite("check"))
 
     def test_the_next_night_repairs_what_a_check_has_found(self):
@@ -333,28 +381,29 @@ class List(CopyTest):
             (self.target / "docs" / name).write_text("unfin")
 
         for command in ["check"], ["restore", "--overwrite", "--yes"]:
-            self.assertIn("incomplete in the copy: /docs/a\nincomplete in the copy: /docs/new\n",
-                          self.offsite(*command, exit_status=1))
-        self.assertEqual(self.contents(), stored)
+            output = self.offsite(*command, exit_status=1)
+            self.assertIn("incomplete in the copy: /docs/a\nincomplete in the copy: /docs/new\n", output)
+        self.assertEqual(self.objects_in_store(), stored)
 
     def test_a_failed_overwrite_keeps_its_entry_and_stays_due(self):
         self.set_up_nightly_copy("a")
         self.put({"a": b"CONTENT OF A"})
-        # This wrapper makes every `rclone copy` fail.
-        wrapper = self.host.home / "rclone"
-        wrapper.write_text(f'#!/bin/bash\n[[ " $* " != *" copy "* ]] && exec {shutil.which("rclone")} "$@"\n')
-        wrapper.chmod(0o755)
-        self.host.env["PATH"] = f"{self.host.home}:{os.environ['PATH']}"
+
+        # While every `rclone copy` fails, the list still vouches for the earlier file.
+        wrapper = self.wrap_rclone('if [[ " $* " == *" copy "* ]]; then exit 1; fi')
         self.run_night(exit_status=1)
         self.assertRegex(self.offsite("check"), "(?s)may be outdated.*Found 1 intact")
 
+        # The next night catches up on the overwrite.
         wrapper.unlink()
         self.assertIn("1 object copied", self.run_night())
 
     def test_a_continuous_copy_hides_no_fault_and_invents_none(self):
-        self.put(dict.fromkeys("abcd", b"first"))
+        self.put(dict.fromkeys(["a", "b", "c", "d"], b"first"))
         self.offsite("setup", self.target)
-        self.pass_days(1)
+        self.age_nights(days=1)
+
+        # Without --once, the job keeps running. It creates the stamp file after its first comparison.
         stamp = self.host.home / "stamp"
         job = subprocess.Popen([f"{BIN}/larder", "offsite", "run", "--stamp", stamp], env=self.host.env,
                                stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
@@ -380,7 +429,7 @@ class List(CopyTest):
         configure(site.s3, "copy", {})
         self.host.trust(site)
         self.host.define_remote("far", site.s3)
-        self.put(dict.fromkeys("abc", b"first"))
+        self.put(dict.fromkeys(["a", "b", "c"], b"first"))
         self.offsite("setup", "far:copy", "--nightly")
         self.put({"a": b"later"})
         self.run_night()
@@ -409,17 +458,20 @@ class Disk(CopyTest):
 
     def test_a_full_disk_keeps_its_nights(self):
         stored = self.set_up_nightly_copy("a", "b", "c")
-        self.put({name: os.urandom(6 << 20) for name in stored})  # The disk has only 16 MiB.
+        self.put({name: os.urandom(6 * MIB) for name in stored})  # The disk has only 16 MiB.
         self.assertIn("removes no night", self.run_night(exit_status=1))
+
         # The advice is the same if the disk has no free space at all.
         works("dd", "if=/dev/zero", f"of={self.target.parent}/rest", "bs=1k", "count=16k")
         self.assertIn("removes no night", self.run_night(exit_status=1))
         status = self.offsite("status", exit_status=1)
         self.assertIn("removes no night", status)
-        self.assertLessEqual(sum("rclone" in line for line in status.splitlines()), 3, status)
+        lines_from_rclone = [line for line in status.splitlines() if "rclone" in line]
+        self.assertLessEqual(len(lines_from_rclone), 3, status)
 
+        # The first night still has the original objects.
         self.offsite("restore", "--at", self.nights()[0].name, "--overwrite", "--yes")
-        self.assertEqual(self.contents(), stored)
+        self.assertEqual(self.objects_in_store(), stored)
 
     def test_a_pulled_disk_has_every_finished_night(self):
         """A copy of the image lacks what is only in the file system's cache."""
@@ -429,9 +481,15 @@ class Disk(CopyTest):
         self.run_night()
         shutil.copy(self.image, f"{self.image}.after")
 
-        # `counts` has the number of files in each night that the image must have.
-        for moment, counts in ("during", [2]), ("after", [2, 3]):
-            self.target = self.mount(f"{self.image}.{moment}")
-            self.offsite("check", self.target)
-            for night, count in zip(self.nights(), counts, strict=True):
-                self.assertIn(f"Found {count} intact", self.offsite("check", night))
+        # A disk that was pulled during the second night has only the first.
+        self.target = self.mount(f"{self.image}.during")
+        self.offsite("check", self.target)
+        [first_night] = self.nights()
+        self.assertIn("Found 2 intact", self.offsite("check", first_night))
+
+        # A disk that was pulled just afterwards has both.
+        self.target = self.mount(f"{self.image}.after")
+        self.offsite("check", self.target)
+        first_night, second_night = self.nights()
+        self.assertIn("Found 2 intact", self.offsite("check", first_night))
+        self.assertIn("Found 3 intact", self.offsite("check", second_night))

@@ -66,7 +66,10 @@ class Disaster(Drill, ServerTest):
 
 @needs_rclone
 class Restore(ServerTest):
-    """Most of these tests write the copy themselves, which is cheaper than making one."""
+    """Each test has a `host` with a store, its client `s3`, and an empty directory `target`.
+
+    Most tests write the copy themselves, which is cheaper than making one. configure() creates a bucket with
+    the given settings."""
 
     def setUp(self):
         super().setUp()
@@ -78,12 +81,19 @@ class Restore(ServerTest):
         return self.host.larder("offsite", "restore", "--from", self.target, *args, **options)
 
     def before_rclone(self, verb, script):
-        """Makes rclone run a line of bash first, whenever it gets this verb."""
+        """Makes rclone run a bash script first, whenever it gets this verb."""
         wrapper = self.host.home / "rclone"
-        wrapper.write_text(f'#!/bin/bash\ncase " $* " in *" {verb} "*) {script};; esac\n'
-                           f'exec {shutil.which("rclone")} "$@"\n')
+        wrapper.write_text(f"""#!/bin/bash
+            if [[ " $* " == *" {verb} "* ]]; then
+                {script}
+            fi
+            exec {shutil.which("rclone")} "$@"
+        """)
         wrapper.chmod(0o755)
         self.host.env["PATH"] = f"{self.host.home}:{os.environ['PATH']}"
+
+    def remove_rclone_wrapper(self):
+        (self.host.home / "rclone").unlink()
 
     def contents(self, bucket):
         return {name: self.s3.get(f"/{bucket}/{name}").body
@@ -102,14 +112,16 @@ class Restore(ServerTest):
         self.before_rclone("check", "kill -9 $PPID; exit")
         self.restore("--yes", exit_status=-signal.SIGKILL)
         self.assertEqual(self.host.larder("get", "site/private/x"), "saved")
-        self.assertIn("run it again", text(self.expect(app.get("/site/private/x"), 403), "Message"))
+        refusal = self.expect(app.get("/site/private/x"), 403)
+        self.assertIn("run it again", text(refusal, "Message"))
         self.assertNotIn("tmp/", self.host.larder("bucket", "site"))
 
         # The next restore applies the bucket's settings.
-        self.before_rclone("check", ":")
+        self.remove_rclone_wrapper()
         self.restore("--yes")
         self.expect(app.get("/site/private/x"), 403)
-        self.expect(self.host.s3_as(None).get("/site/y"), 200)
+        anonymous = self.host.s3_as(account=None)
+        self.expect(anonymous.get("/site/y"), 200)
         self.expect(self.s3.get("/site", lifecycle=""), 200)
 
     def test_a_bucket_can_be_opened_without_an_object_that_fails(self):
@@ -127,8 +139,10 @@ class Restore(ServerTest):
     def test_only_overwrite_replaces_an_object(self):
         write_copy(self.target, "docs/absent", "docs/newer", "docs/same", "docs/lost")
         configure(self.s3, "docs", {})
-        for name, body in ("newer", b"newer"), ("same", b"saved"), ("lost", b"later"):
-            succeeded(self.s3.put("/docs/" + name, body, {"x-amz-tagging": "a=b"}))
+        tag = {"x-amz-tagging": "a=b"}
+        succeeded(self.s3.put("/docs/newer", b"newer", tag))
+        succeeded(self.s3.put("/docs/same", b"saved", tag))
+        succeeded(self.s3.put("/docs/lost", b"later", tag))
         # The store loses the only replica of this object.
         os.unlink(f"{self.host.server / 'disk'}/volume{file_path('/docs/lost')}")
 
@@ -140,6 +154,7 @@ class Restore(ServerTest):
         self.assertEqual(self.s3.get("/docs/newer").body, b"newer")
         self.assertEqual(self.s3.get("/docs/absent").body, b"saved")
 
+        # --overwrite replaces the differing object and the unreadable one.
         self.assertIn("Restored 2 objects", self.restore("docs", "--overwrite", "--yes"))
         self.assertEqual(list(self.contents("docs").values()), [b"saved"] * 4)
         # The identical object still has its tag, so it was not written again.
@@ -163,7 +178,7 @@ class Restore(ServerTest):
         marker.write_text(marker.read_text())
         self.assertRegex(self.restore("--overwrite", "--yes"), "(?s)'cp -a'.*Restored 1 object")
 
-    def test_an_overwrite_in_a_bucket_with_versioning(self):
+    def test_overwrite_also_replaces_objects_in_a_bucket_with_versioning(self):
         write_copy(self.target, "docs/absent", "docs/newer")
         configure(self.s3, "docs", {"versioning": VERSIONING})
         succeeded(self.s3.put("/docs/newer", b"newer"))
@@ -173,35 +188,46 @@ class Restore(ServerTest):
         self.assertNotIn("rclone", output)
         self.assertEqual(self.contents("docs"), {"absent": b"saved", "newer": b"saved"})
 
-    def test_a_store_that_is_open_or_unrelated_gets_no_objects(self):
+    def set_up_copy_of_a_confidential_object(self):
         configure(self.s3, "docs", {})
         succeeded(self.s3.put("/docs/x", b"confidential"))
         self.host.larder("offsite", "setup", self.target, "--nightly")
-        by_hand = new_directory(self)
-        write_copy(by_hand, "site/private/x", site={"policy": PUBLIC_BUT_PRIVATE})
 
-        # A store without access keys gets nothing.
-        other = Host(self).start_open_store()
-        restore = "offsite", "restore", "--from"
-        for target in self.target, by_hand:
-            self.assertIn("open to everyone", other.larder(*restore, target, "--yes", exit_status=1))
-        self.assertNotIn("/x", other.larder("ls", "/"))
+    def test_a_store_without_access_keys_gets_no_objects(self):
+        self.set_up_copy_of_a_confidential_object()
+        handmade_copy = new_directory(self)
+        write_copy(handmade_copy, "site/private/x", site={"policy": PUBLIC_BUT_PRIVATE})
+        open_host = Host(self).start_open_store()
 
-        # A store with other objects needs --yes.
+        for copy in self.target, handmade_copy:
+            output = open_host.larder("offsite", "restore", "--from", copy, "--yes", exit_status=1)
+            self.assertIn("open to everyone", output)
+
+        self.assertNotIn("/x", open_host.larder("ls", "/"))
+
+    def test_an_unrelated_store_needs_yes_and_can_revoke_the_token(self):
+        self.set_up_copy_of_a_confidential_object()
         other = Host(self).start_store()
         other.larder("put", "unrelated/y", "-", data="y")
         token = other.token("--restore")
-        self.assertIn("this store is not empty", self.restore(data=token, exit_status=1))
+
+        # Without --yes, nothing is restored.
+        output = self.restore(data=token, exit_status=1)
+        self.assertIn("this store is not empty", output)
         self.expect(other.s3.get("/docs"), 404)
 
-        # The restore names a command that revokes its token.
-        revoke = re.search("'larder (key remove .*?)'", self.restore("--yes", data=token))[1]
-        other.larder(*revoke.split())
-        self.assertIn("get a new token", self.restore("--yes", data=token, exit_status=1))
+        # With --yes, the restore succeeds, and names a command that revokes its token.
+        output = self.restore("--yes", data=token)
+        revocation = re.search("'larder (key remove .*?)'", output)[1]
+        other.larder(*revocation.split())
+        output = self.restore("--yes", data=token, exit_status=1)
+        self.assertIn("get a new token", output)
 
     def test_a_path_selects_a_folder_or_an_object(self):
         odd = f"{ODD_NAMES[0]}/{ODD_NAMES[0]}"
         write_copy(self.target, "docs/a/1", "docs/ab", "docs/b/a/2", "docs/" + odd, "docs2/x")
+
+        # The folder docs/a does not include the object docs/ab, and that object is no folder.
         self.restore("s3://docs/a", "--yes")
         self.restore("/docs/" + odd)
         self.assertIn("nothing at /docs/ab/", self.restore("docs/ab/", exit_status=1))
@@ -222,14 +248,15 @@ class Restore(ServerTest):
         self.assertEqual(self.contents("site"), {})
 
         # The refusal shows the Deny that the bucket needs.
-        deny = policy(json.loads(re.search(r'{.*"Deny".*}', output)[0]))
+        shown_statement = re.search(r'{.*"Deny".*}', output)[0]
+        deny = policy(json.loads(shown_statement))
         configure(self.s3, "site", {"policy": deny})
         self.assertIn("differ from the copy: versioning, policy", self.restore())
         self.assertEqual(self.contents("site"), {"private/x": b"saved"})
         self.assertEqual(self.s3.get("/site", policy="").body.decode(), deny)
         self.assertIsNone(text(self.s3.get("/site", versioning=""), "Status"))
 
-    def test_policies_that_depend_on_tags(self):
+    def test_a_policy_that_depends_on_tags_stops_the_restore(self):
         grant = statement("Allow", "GetObject", "docs/*", Condition=UNLESS_SECRET)
         write_copy(self.target, "docs/x", docs={"policy": policy(grant)})
         self.assertIn("depend on objects' tags", self.restore("--yes", exit_status=1))
@@ -244,7 +271,8 @@ class Restore(ServerTest):
         # --without-tags restores the objects, but not the grant.
         self.assertIn("stricter policy", self.restore("--yes", "--without-tags", exit_status=1))
         self.assertEqual(self.contents("docs"), {"x": b"saved"})
-        self.expect(self.host.s3_as(None).get("/docs/x"), 403)
+        anonymous = self.host.s3_as(account=None)
+        self.expect(anonymous.get("/docs/x"), 403)
 
     def test_refused_settings_are_named(self):
         rule = xml("Queue", "arn:minio:sqs::hook:webhook") + xml("Event", "s3:ObjectCreated:*")
@@ -255,27 +283,35 @@ class Restore(ServerTest):
 
         self.assertRegex(self.restore("--yes", exit_status=1), "(?s)no webhook target.*only its Deny")
         self.assertEqual(self.contents("site"), {"private/x": b"saved"})
-        self.expect(self.host.s3_as(self.host.add_key("app")).get("/site/private/x"), 403)
+
+        # The bucket blocks public policies, but the policy's Deny applies.
+        app = self.host.s3_as(self.host.add_key("app"))
+        self.expect(app.get("/site/private/x"), 403)
 
     def test_the_token_deletes_nothing_and_configures_no_existing_bucket(self):
         configure(self.s3, "site", {})
-        token = json.loads(base64.b64decode(self.host.token("--restore").partition(":")[2]))
+        _, _, encoded = self.host.token("--restore").partition(":")
+        token = json.loads(base64.b64decode(encoded))
         restorer = self.host.s3_as((token["access_key"], token["secret_key"]))
+
+        # The token's access key can upload, and is listed with its date of expiry.
         succeeded(restorer.put("/site/x", b"x"))
         self.assertRegex(self.host.larder("key", "list"), token["access_key"] + r" .* \d{4}-\d\d-\d\d")
 
+        # It can neither delete nor publish an object, nor change a setting.
         self.expect(restorer.delete("/site/x"), 403)
         self.expect(restorer.put("/site/x", None, {"x-amz-acl": "public-read"}, acl=""), 403)
         self.expect(restorer.put("/site", PUBLIC_BUT_PRIVATE.encode(), create_with_policy=""), 409)
         for name, document in SETTINGS["site"].items():
             self.expect(restorer.put("/site", document.encode(), **{name: ""}), 403)
 
+        # A bucket's Deny applies to it too.
         configure(self.s3, "sealed", {"policy": DEMANDS_SSE_C})
         self.expect(restorer.put("/sealed/plain", b"x"), 403)
 
     def test_the_copy_stays_paused_until_the_objects_are_back(self):
         configure(self.s3, "sealed", {"policy": DEMANDS_SSE_C})
-        for name in "xy":
+        for name in "x", "y":
             succeeded(self.s3.put("/sealed/" + name, b"secret", sse_c_headers()))
         self.host.larder("offsite", "setup", self.target, "--nightly")
         succeeded(self.s3.delete("/sealed/x"))
@@ -284,7 +320,7 @@ class Restore(ServerTest):
         # A restore that fails, or that covers only another object, leaves the copy paused.
         self.before_rclone("copy", "exit 0")
         self.assertIn("not restored: /sealed/x", self.restore(exit_status=1))
-        self.before_rclone("copy", ":")
+        self.remove_rclone_wrapper()
         self.assertIn("stays paused", self.restore("sealed/y"))
         self.assertIn("paused", self.host.larder("offsite", "run", "--once", exit_status=1))
 
@@ -294,7 +330,7 @@ class Restore(ServerTest):
         self.assertEqual(self.s3.get("/sealed/x", sse_c_headers()).body, b"secret")
         self.host.larder("offsite", "run", "--once")
 
-    def test_a_folder_as_it_was(self):
+    def test_an_earlier_state_is_restored_from_an_encrypted_copy_with_versioning(self):
         site = Host(self).start_store()
         packed = gzip.compress(b"first")
         configure(site.s3, "copy", {"versioning": VERSIONING})
@@ -312,7 +348,8 @@ class Restore(ServerTest):
         succeeded(self.s3.put("/docs/a/changed", b"second"))
         for key in "/docs/a/deleted", "/docs/b":
             succeeded(self.s3.delete(key))
-        succeeded(self.s3.delete("/gone/x", versionId=self.s3.head("/gone/x").headers["x-amz-version-id"]))
+        only_version = self.s3.head("/gone/x").headers["x-amz-version-id"]
+        succeeded(self.s3.delete("/gone/x", versionId=only_version))
         succeeded(self.s3.delete("/gone"))
         self.host.larder("offsite", "run", "--once")
 
@@ -320,10 +357,13 @@ class Restore(ServerTest):
         self.host.larder("offsite", "restore", "docs/a/", "--at", then, "--overwrite", "--yes")
         self.assertEqual(self.contents("docs"), {"a/deleted": b"first", "a/changed": b"first"})
         self.assertEqual(self.s3.head("/docs/a/changed").headers["x-amz-meta-draft"], "1")
+
+        # The deleted bucket returns with its settings, and its object is still compressed.
         self.host.larder("offsite", "restore", "gone", "--at", then)
         self.assertEqual(self.contents("gone"), {"x": packed})
         self.assertEqual(text(self.s3.get("/gone", versioning=""), "Status"), "Enabled")
 
+        # If the remote has a wrong password, the message names that cause.
         self.host.run("rclone", "config", "password", "vault", "password=wrong")
         self.assertIn("passphrase", self.host.larder("offsite", "restore", exit_status=1))
 
@@ -355,11 +395,13 @@ class SeveralMasters(ShardsTest, MastersTest):
             self.assertEqual({s3.get("/" + name).body for name in names}, {b"saved"})
             self.assertEqual(s3.get("/site", policy="").body.decode(), PUBLIC_BUT_PRIVATE)
 
-    def test_through_a_second_shard(self):
+    def test_a_restore_works_through_a_second_shard(self):
         cluster = self.new_store(**with_endpoint(*self.access, volume_options=self.secret.options))
-        self.restore_through(cluster.join(["--s3", str(free_port()), *self.access]), cluster.master)
+        second_shard = cluster.join(["--s3", str(free_port()), *self.access])
 
-    def test_through_a_follower(self):
+        self.restore_through(second_shard, other=cluster.master)
+
+    def test_a_restore_works_through_a_follower(self):
         cluster = self.new_masters(masters=2, volumes=1, master_options=self.access,
                                    volume_options=self.secret.options)
         leader, follower = cluster.leader_and_follower(("owner", "pw"))

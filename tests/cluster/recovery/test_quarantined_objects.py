@@ -25,17 +25,23 @@ from supervised import ServerTest
 from waiting import wait_for
 
 BLOCK = 32 * 1024  # An object of more than 1 MiB has a checksum for each block of this size.
-RELEASE_1_4, RELEASE_1_5 = "7081097b", "4fd1e56f"  # A commit of each release.
+
+# A commit of each release.
+RELEASE_1_4 = "7081097b"
+RELEASE_1_5 = "4fd1e56f"
 
 
-def paths_of(store, key, version=""):
-    """Returns the paths of an object's replicas. `version` is a dot and the version's ID."""
+def paths_of(store, key, version=None):
+    """Returns the paths of the replicas of an object, or of the version with this ID."""
+    ending = file_path(key).removeprefix("/")
+    if version:
+        ending += "." + version
     return [os.path.join(volume.dir, name) for volume in store.volumes for name in store.files(volume)
-            if name.endswith(file_path(key)[1:] + version)]
+            if name.endswith(ending)]
 
 
 def quarantine(store, paths, offsets=None):
-    """Flips a bit in each file, and lets its volume server find that."""
+    """Flips a bit in each file, by default at offset 0, and lets its volume server find that."""
     assert paths
     for path, offset in zip(paths, offsets or [0] * len(paths), strict=True):
         flip_in_file(path, offset)
@@ -45,24 +51,34 @@ def quarantine(store, paths, offsets=None):
 
 class OneDisk(RebuildTest):
     def corrupt_objects(self):
-        """Corrupts a plain object, a locked current version, an old version, and two that are gone."""
+        """Creates these objects, and has the files of all but `self.intact` quarantined:
+
+        self.old, self.intact, self.locked  the three versions of `self.object_key`, oldest first
+        /plain/lost                         a plain object
+        /plain/deleted                      a plain object that is deleted afterwards
+        /plain/again                        the same, but its key then gets an intact successor
+        """
         store = self.cluster
-        self.plain = self.plain_bucket("/plain")
-        self.old, self.intact = self.put(), self.put()
+        self.plain_bucket("/plain")
+        self.old = self.put()
+        self.intact = self.put()
         self.locked = self.put({MODE: "COMPLIANCE", UNTIL: LATE})
-        for name in "lost", "deleted", "again":
-            self.ok(self.s3.put("/plain/" + name, b"value"))
-            quarantine(store, paths_of(store, "/plain/" + name))
+
+        for key in "/plain/lost", "/plain/deleted", "/plain/again":
+            self.ok(self.s3.put(key, b"value"))
+            quarantine(store, paths_of(store, key))
         for version in self.old, self.locked:
-            quarantine(store, paths_of(store, self.object_key, "." + version))
-        for name in "deleted", "again":
-            self.patiently(lambda name=name: self.s3.delete("/plain/" + name), 204)
-        for name in "deleted", "again":
-            url = f"{store.url}/plain/{name}?record"
+            quarantine(store, paths_of(store, self.object_key, version))
+
+        for key in "/plain/deleted", "/plain/again":
+            self.patiently(lambda key=key: self.s3.delete(key), 204)
+        for key in "/plain/deleted", "/plain/again":
+            url = f"{store.url}{key}?record"
             wait_for("the record is gone", lambda url=url: fetch("GET", url).status == 404)
         self.ok(self.s3.put("/plain/again", b"successor"))
 
     def lost_lines(self):
+        """Returns the sorted lines of `larder lost`, with single spaces between the columns."""
         done = self.cluster.run_larder("lost")
         return sorted(" ".join(line.split()) for line in done.stdout.splitlines())
 
@@ -83,13 +99,18 @@ class OneDisk(RebuildTest):
         self.check_reads_and_verify()
         self.expect(self.s3.get("/plain/lost"), 503)
         self.expect(self.s3.get(self.object_key, versionId=self.old), 503)
-        listing = self.read_back(self.plain)
-        # The listing has "again" with its new size, and "lost" with its original size and ETag.
-        self.assertEqual(texts(listing, "Contents/Size"), ["9", "5"])
-        self.assertIn(md5(b"value"), texts(listing, "Contents/ETag")[1])
 
-    def test_a_rebuild_and_a_restore(self):
-        store = self.cluster = self.start_s3_store(volumes=1, subvolumes=1)
+        # The listing has "again" with its new size, and "lost" with its original size and ETag.
+        listing = self.read_back("/plain")
+        size_of_again, size_of_lost = texts(listing, "Contents/Size")
+        _, etag_of_lost = texts(listing, "Contents/ETag")
+        self.assertEqual(int(size_of_again), len(b"successor"))
+        self.assertEqual(int(size_of_lost), len(b"value"))
+        self.assertIn(md5(b"value"), etag_of_lost)
+
+    def test_a_rebuild_and_a_restore_remember_lost_objects_until_they_are_deleted(self):
+        store = self.start_s3_store(volumes=1, subvolumes=1)
+        self.cluster = store
         backup, _ = self.backup(store)
         self.corrupt_objects()
 
@@ -107,7 +128,8 @@ class OneDisk(RebuildTest):
         self.rebuild(store, status=1)
         self.assertEqual(self.lost_lines(), [f"unreadable {self.object_key}, version {self.locked}"])
 
-    def restart_volume_from(self, programs):
+    def restart_store_with_volume_from(self, programs):
+        """Restarts the volume server from this directory of programs, and then restarts the master."""
         [volume] = self.cluster.volumes
         volume.stop()
         volume.argv = from_release(programs, volume.argv)
@@ -115,20 +137,22 @@ class OneDisk(RebuildTest):
         self.cluster.master.stop()
         self.cluster.start_master()
 
-    def test_the_quarantine_of_release_1_5(self):
-        store = self.cluster = self.start_s3_store(volumes=1, subvolumes=1)
-        self.restart_volume_from(build_release(RELEASE_1_5))
+    def test_a_rebuild_remembers_what_release_1_5_has_quarantined(self):
+        store = self.start_s3_store(volumes=1, subvolumes=1)
+        self.cluster = store
+        self.restart_store_with_volume_from(build_release(RELEASE_1_5))
         self.corrupt_objects()
-        self.restart_volume_from(BIN)
+        self.restart_store_with_volume_from(BIN)
         self.rebuild(store, status=1)
         self.check_remembered()
 
-    def test_the_quarantine_of_release_1_4(self):
-        store = self.cluster = self.start_s3_store(volumes=1, subvolumes=1)
+    def test_plain_objects_that_release_1_4_has_quarantined_are_uncertain(self):
+        store = self.start_s3_store(volumes=1, subvolumes=1)
+        self.cluster = store
         [volume] = store.volumes
-        self.restart_volume_from(build_release(RELEASE_1_4))
+        self.restart_store_with_volume_from(build_release(RELEASE_1_4))
         self.corrupt_objects()
-        self.restart_volume_from(BIN)
+        self.restart_store_with_volume_from(BIN)
         self.assertNotIn("uncertain", store.run_larder("lost").output)  # This index knows of the deletion.
         self.patiently(lambda: self.s3.delete(self.object_key, versionId=self.old), 204)
 
@@ -136,7 +160,8 @@ class OneDisk(RebuildTest):
         self.rebuild(store, status=1)
         locked = f"unreadable {self.object_key}, version {self.locked}"
         self.assertEqual(self.lost_lines(), ["uncertain /plain/deleted", "uncertain /plain/lost", locked])
-        self.assertRegex(self.check_reads_and_verify(), r"unknown +/plain/lost on ")
+        report = self.check_reads_and_verify()
+        self.assertRegex(report, r"unknown +/plain/lost on ")
         self.expect(self.s3.get("/plain/lost"), 404)
 
         # Removing those files ends the uncertainty.
@@ -162,22 +187,25 @@ class Salvage(RebuildTest, CodedTest):
         """Quarantines all files for different blocks. After a rebuild, the object must be repaired."""
         paths = [file.path for file in files_of(store, "/key")]
         store.master.stop()
-        quarantine(store, paths, [i * BLOCK for i in range(len(paths))])
+        quarantine(store, paths, offsets=[number * BLOCK for number in range(len(paths))])
+
         self.rebuild(store, status=1)
         wait_for("the object is repaired", lambda: all(map(os.path.exists, paths)), every=0.2)
-        self.assertEqual(md5(self.soon(lambda: store.get("/key"), 200).body), md5(value))
+        response = self.soon(lambda: store.get("/key"), 200)
+        self.assertEqual(md5(response.body), md5(value))
 
-    def test_replicas(self):
+    def test_quarantined_replicas_are_combined_after_a_rebuild(self):
         store = self.new_cluster(volumes=2, replicas=2, subvolumes=1)
         value = content("key", MIB + BLOCK)
         self.expect(store.put("/key", value), 201)
         self.check_salvaged(store, value)
 
-    def test_fragments(self):
+    def test_quarantined_fragments_are_combined_after_a_rebuild(self):
         store = self.coded_store("2+1", volumes=3)
-        self.check_salvaged(store, self.put_coded(store, "/key", 2 * (MIB + BLOCK)))
+        value = self.put_coded(store, "/key", size=2 * (MIB + BLOCK))  # Each fragment has block checksums.
+        self.check_salvaged(store, value)
 
-    def test_a_replica_whose_corruption_is_found_after_the_rebuild(self):
+    def test_a_quarantined_replica_repairs_corruption_that_is_found_after_the_rebuild(self):
         store = self.new_cluster(volumes=2, replicas=2, subvolumes=1)
         value = content("key", MIB + BLOCK)
         self.expect(store.put("/key", value), 201)
@@ -189,8 +217,8 @@ class Salvage(RebuildTest, CodedTest):
         store.run_larder("repair", "--wait")
         self.assertTrue(self.expect(store.get("/key"), 200).body == value)
 
-    def test_a_file_that_the_rebuilt_record_does_not_list(self):
-        """The quarantined replica must not make a later rebuild bring back the deleted key."""
+    def test_a_quarantined_replica_does_not_bring_back_a_deleted_key(self):
+        """The first rebuild's record does not list the quarantined replica."""
         store = self.new_cluster(volumes=2, replicas=2, subvolumes=1, master_options=["--grace", "0"])
         self.expect(store.put("/key", "value"), 201)
         store.master.stop()
@@ -205,17 +233,21 @@ class Salvage(RebuildTest, CodedTest):
 
 
 class Server(ServerTest):
-    def test_replace(self):
-        """`larder server --replace` rebuilds the lost index, which must remember the corrupt object."""
+    def test_the_index_that_replace_rebuilds_remembers_a_corrupt_object(self):
+        # This runs `larder server` with the one disk "a". `store / NAME` is a path beside that disk.
         store = self.local_machine()
         store.start("a")
         (store / "file").write_bytes(b"value of the object")
         store.run_larder("put", "key", store / "file")
+
+        # The scrub moves the object's only file to the quarantine.
         [path] = (path for path in pathlib.Path(store / "a/volume").glob("??/??/*")
                   if path.read_bytes() == b"value of the object")
         flip_in_file(path, 0)
         store.run_larder("scrub", "--wait", exit_status=1)
+
         store.stop()
         shutil.rmtree(store / "a/index")
         store.start("a", "--replace", "a")
-        self.assertEqual(store.run_larder("lost").output, "unreadable   /key\n")
+
+        self.assertEqual(store.run_larder("lost").stdout, "unreadable   /key\n")

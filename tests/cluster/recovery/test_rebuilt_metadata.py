@@ -6,6 +6,7 @@ object's tags are lost, a Deny that depends on tags must apply to it until they 
 `self.bucket` has object lock. put() stores a version of `self.object_key` in it and returns the version's ID,
 and is_locked() asserts that a version is intact and cannot be deleted.
 """
+import itertools
 import os
 import pathlib
 import re
@@ -51,36 +52,45 @@ class MetadataTest(LockTest, BackupTest):
         paths = (os.path.join(volume.dir, name) for name in store.files(volume))
         return [path for path in paths if attribute in os.listxattr(path)]
 
-    def headers(self, version, names=COMPARED_HEADERS):
+    def headers_of(self, version, names=COMPARED_HEADERS):
         found = self.patiently(lambda: self.s3.head(self.object_key, versionId=version), 200).headers
         return {name: found.get(name.lower()) for name in names}
 
-    def times(self, store):
-        """Returns the times of current objects in milliseconds, and those of all versions."""
+    def listed_times(self, store):
+        """Returns the times that `larder ls` and a listing of the bucket's versions show."""
         page = self.patiently(lambda: self.s3.get(self.bucket, versions=""), 200)
-        listed = re.findall(r'"time":(\d+)', store.run_larder("ls", "--sizes", "--json").stdout)
-        self.assertTrue(listed)
-        return (listed, texts(page, "Version/LastModified"), texts(page, "DeleteMarker/LastModified"))
+        listing = store.run_larder("ls", "--sizes", "--json").stdout
+        milliseconds = re.findall(r'"time":(\d+)', listing)
+        self.assertTrue(milliseconds)
+        return {
+            "current objects": milliseconds,
+            "versions": texts(page, "Version/LastModified"),
+            "delete markers": texts(page, "DeleteMarker/LastModified"),
+        }
 
 
 class LostAttributes(MetadataTest):
-    def check_rebuild_after(self, store, spoil, names=COMPARED_HEADERS):
-        """Stores locked versions, calls spoil(), and checks that a rebuild keeps their headers and locks."""
+    def put_locked_versions(self, compared=COMPARED_HEADERS):
+        """Stores twelve locked versions, and returns the headers in `compared` by each version's ID."""
         versions = [self.put(LOCKED) for _ in range(12)]
-        expected = {version: self.headers(version, names) for version in versions}
-        spoil()
-        self.assertNotIn("metadata lost", self.rebuild(store).stdout)
-        for version, headers in expected.items():
-            self.assertEqual(self.headers(version, names), headers)
+        return {version: self.headers_of(version, compared) for version in versions}
+
+    def assert_a_rebuild_keeps(self, store, headers_by_version):
+        report = self.rebuild(store).stdout
+
+        self.assertNotIn("metadata lost", report)
+        for version, headers in headers_by_version.items():
+            self.assertEqual(self.headers_of(version, names=headers.keys()), headers)
             self.is_locked(version)
 
-    def test_two_of_three_disks_were_copied_without_them(self):
+    def test_one_disk_with_attributes_is_enough_for_a_rebuild(self):
         store = self.start_s3_store(volumes=3)
+        versions = self.put_locked_versions()
 
-        def copy_two_disks():
-            for volume in store.volumes[:2]:
-                copy_without_attributes(volume)
-        self.check_rebuild_after(store, copy_two_disks)
+        copy_without_attributes(store.volumes[0])
+        copy_without_attributes(store.volumes[1])
+
+        self.assert_a_rebuild_keeps(store, versions)
 
     def test_the_master_compares_the_replicas_of_older_volume_servers(self):
         earlier = build_release(RELEASE_0_1)
@@ -90,20 +100,29 @@ class LostAttributes(MetadataTest):
         start_together(store.volumes)
         store.start_master()
         self.use_new_bucket(store.master)
-        self.check_rebuild_after(store, lambda: copy_without_attributes(store.volumes[0]), LOCKED)
+        versions = self.put_locked_versions(compared=LOCKED.keys())
 
-    def test_one_replica_has_a_corrupt_attribute(self):
-        def spoil():
-            for number, path in enumerate(self.files_with_attribute(store, store.volumes[0])):
-                fields = os.getxattr(path, FIELDS)
-                # The attribute becomes nonsense, is truncated, or gets a retention date in the past or an
-                # unknown mode. It has the line `Larder-Retention: COMPLIANCE 5...`, in milliseconds.
-                corruptions = [b"\xff\x01rot", fields[:20], fields.replace(b"CE 5", b"CE 1"),
-                               fields.replace(b"COMPL", b"COMPM")]
-                os.setxattr(path, FIELDS, corruptions[number % len(corruptions)])
+        copy_without_attributes(store.volumes[0])
 
+        self.assert_a_rebuild_keeps(store, versions)
+
+    def test_a_rebuild_ignores_a_corrupt_attribute_on_one_replica(self):
         store = self.start_s3_store(volumes=3)
-        self.check_rebuild_after(store, spoil)
+        versions = self.put_locked_versions()
+
+        # The attribute has the line `Larder-Retention: COMPLIANCE 5...`, with a time in milliseconds.
+        corruptions = {
+            "nonsense": lambda fields: b"\xff\x01rot",
+            "truncation": lambda fields: fields[:20],
+            "a date in the past": lambda fields: fields.replace(b"CE 5", b"CE 1"),
+            "an unknown mode": lambda fields: fields.replace(b"COMPL", b"COMPM"),
+        }
+        paths = self.files_with_attribute(store, store.volumes[0])
+        for path, corrupt in zip(paths, itertools.cycle(corruptions.values())):
+            fields = os.getxattr(path, FIELDS)
+            os.setxattr(path, FIELDS, corrupt(fields))
+
+        self.assert_a_rebuild_keeps(store, versions)
 
     def test_an_unlinked_key_stays_unlinked(self):
         store = self.start_s3_store(volumes=2, replicas=2)
@@ -125,7 +144,9 @@ class LostAttributes(MetadataTest):
         self.assertIn(b'"/k"', self.ok(fetch("GET", store.url + "/?unlinked")).body)
 
     def rebuild_with_a_deny(self, store, **options):
-        """Returns an admin, and a user who may not read objects with the tag t=secret."""
+        """Rebuilds the index, and starts the master with accounts. `options` apply to `larder rebuild`.
+
+        Returns the S3 clients of an admin, and of a user who may not read objects with the tag t=secret."""
         secret = {"StringEquals": {"s3:ExistingObjectTag/t": "secret"}}
         rules = policy(statement("s3:*", "*"),
                        statement("s3:GetObject", "*", Effect="Deny", Condition=secret))
@@ -134,12 +155,27 @@ class LostAttributes(MetadataTest):
                              f"policy#p unused download #+iam document={rules.replace(' ', '')}\n")
         store.master.argv += ["--credentials", accounts]
         self.rebuild(store, **options)
-        return (endpoint_of(store.master, account=(name, "pw")) for name in ("root", "ann"))
+        root = endpoint_of(store.master, account=("root", "pw"))
+        ann = endpoint_of(store.master, account=("ann", "pw"))
+        return root, ann
 
-    def assert_denied_until_untagged(self, store, key, **options):
+    def assert_denied_for_lost_tags(self, user, key):
+        refusal = self.expect(user.get(key), 403)
+        self.assertIn(b"tags were lost", refusal.body)
+
+    def store_with_a_secret_object(self):
+        """Returns a store in which /plain/k has the tag t=secret."""
+        store = self.new_cluster(**with_endpoint(volumes=1))
+        # A bucket that the native API creates has no internal object.
+        self.expect(store.put("/plain/other", b"value"), 201)
+        s3 = endpoint_of(store.master)
+        self.ok(s3.put("/plain/k", b"value", {"x-amz-tagging": "t=secret"}))
+        return store
+
+    def assert_denied_after_rebuild_until_untagged(self, store, key, **options):
         root, ann = self.rebuild_with_a_deny(store, **options)
         self.patiently(lambda: root.get(key), 200)
-        self.assertIn(b"tags were lost", self.expect(ann.get(key), 403).body)
+        self.assert_denied_for_lost_tags(ann, key)
         self.patiently(lambda: root.delete(key, tagging=""), 204)
         self.ok(ann.get(key))
 
@@ -147,39 +183,35 @@ class LostAttributes(MetadataTest):
         store = self.start_s3_store(volumes=1)
         self.put({"x-amz-tagging": "t=secret"})
         copy_without_attributes(store.volumes[0])
-        self.assert_denied_until_untagged(store, self.object_key, exit_status=1)
+        self.assert_denied_after_rebuild_until_untagged(store, self.object_key, exit_status=1)
 
     def test_a_first_upload_does_not_pass_for_untagged(self):
-        store = self.new_cluster(**with_endpoint(volumes=1))
-        self.expect(store.put("/plain/other", b"value"), 201)  # Such a bucket has no internal object.
-        self.ok(endpoint_of(store.master).put("/plain/k", b"value", {"x-amz-tagging": "t=secret"}))
+        store = self.store_with_a_secret_object()
         copy_without_attributes(store.volumes[0])
-        self.assert_denied_until_untagged(store, "/plain/k")
+        self.assert_denied_after_rebuild_until_untagged(store, "/plain/k")
 
     def test_a_file_that_the_rebuild_could_not_read_does_not_pass_for_untagged(self):
-        store = self.new_cluster(**with_endpoint(volumes=1))
-        self.expect(store.put("/plain/other", b"value"), 201)
-        self.ok(endpoint_of(store.master).put("/plain/k", b"value", {"x-amz-tagging": "t=secret"}))
+        store = self.store_with_a_secret_object()
         copy_without_attributes(store.volumes[0])
         [path] = pathlib.Path(store.volumes[0].dir).glob("sv*" + file_path("/plain/k"))
-        path.write_bytes(b"")  # Unlike a file's mode, this also has an effect on root.
+
+        # The file is empty during the rebuild. Unlike a change of its mode, this also has an effect on root.
+        path.write_bytes(b"")
         root, ann = self.rebuild_with_a_deny(store, exit_status=1)
 
         path.write_bytes(b"value")
         self.patiently(lambda: root.get("/plain/k"), 200)
-        self.assertIn(b"tags were lost", self.expect(ann.get("/plain/k"), 403).body)
+        self.assert_denied_for_lost_tags(ann, "/plain/k")
 
     def test_a_copy_to_a_disk_without_attributes_does_not_lift_a_deny(self):
-        store = self.new_cluster(**with_endpoint(volumes=1))
-        self.expect(store.put("/plain/other", b"value"), 201)
-        self.ok(endpoint_of(store.master).put("/plain/k", b"value", {"x-amz-tagging": "t=secret"}))
+        store = self.store_with_a_secret_object()
         deny_attributes(store.volumes[0])  # The volume server can then store no attributes.
         copy_without_attributes(store.volumes[0])
         root, ann = self.rebuild_with_a_deny(store)
 
         self.patiently(lambda: root.copy("/plain/k", "/plain/copy"), 200)
         for key in "/plain/k", "/plain/copy":
-            self.assertIn(b"tags were lost", self.expect(ann.get(key), 403).body)
+            self.assert_denied_for_lost_tags(ann, key)
 
     def store_of_bare_files(self, *keys):
         """Returns a store whose disks no master has used. Each file is where minikeyvalue would put it."""
@@ -196,17 +228,20 @@ class LostAttributes(MetadataTest):
     def test_a_copy_without_the_hidden_directory_is_not_minikeyvalues(self):
         """The disk lacks .larder, but the bucket's marker shows that larder wrote it, so tags may be lost."""
         store = self.store_of_bare_files("/plain/k", "/admin/s3/b/plain")
-        self.assert_denied_until_untagged(store, "/plain/k")
+        self.assert_denied_after_rebuild_until_untagged(store, "/plain/k")
 
     def test_minikeyvalues_objects_are_untagged(self):
         """minikeyvalue, whose disks larder can take over, has no tags, so none can have been lost."""
-        _, ann = self.rebuild_with_a_deny(self.store_of_bare_files("/plain/k"))
+        store = self.store_of_bare_files("/plain/k")
+
+        _, ann = self.rebuild_with_a_deny(store)
+
         self.patiently(lambda: ann.get("/plain/k"), 200)
 
     def test_a_version_whose_lock_is_lost_gets_a_hold(self):
         store = self.start_s3_store(volumes=1)
         version = self.put(LOCKED)
-        before = self.headers(version)["Last-Modified"]
+        before = self.headers_of(version)["Last-Modified"]
         copy_without_attributes(store.volumes[0])
 
         report = self.rebuild(store, exit_status=1).stdout
@@ -214,10 +249,11 @@ class LostAttributes(MetadataTest):
             f"{self.object_key}, version {version}: no replica has intact attributes; it has a legal hold",
             report)
         self.is_locked(version)
-        self.assertEqual(self.headers(version)["Last-Modified"], before)
+        self.assertEqual(self.headers_of(version)["Last-Modified"], before)
 
         # The new replica has attributes, so a later rebuild believes it.
-        store.run_larder("add-volume", "127.0.0.1:%d" % store.new_volume().port)
+        new_volume = store.new_volume()
+        store.run_larder("add-volume", new_volume.address)
         store.run_larder("drain", store.names()[0])
         wait_for("the old replicas are gone", lambda: not store.files(store.volumes[0]))
         self.rebuild(store)
@@ -231,9 +267,10 @@ class Times(MetadataTest):
         store = self.new_cluster(**with_endpoint(volumes=1), start=False)
 
         # The first volume's clock is ten minutes behind, and the second's is ten minutes ahead.
-        behind, ahead = Clock(store.path("behind")), Clock(store.path("ahead"))
-        behind.shift(-600)
-        ahead.shift(600)
+        behind = Clock(store.path("behind"))
+        behind.shift(seconds=-600)
+        ahead = Clock(store.path("ahead"))
+        ahead.shift(seconds=600)
         behind.apply_to(store.volumes[0])
         store.volumes[0].start()
         store.start_master()
@@ -246,7 +283,7 @@ class Times(MetadataTest):
         self.ok(self.s3.copy(self.bucket + "/large", self.bucket + "/copy"))
         self.put_in_parts(self.bucket + "/parts", [b"part"])
         self.expect(store.put("/native", b"value"), 201)
-        expected = self.times(store)
+        expected = self.listed_times(store)
 
         # They move to the second volume, and the index is rebuilt.
         target = store.new_volume(start=False)
@@ -256,19 +293,21 @@ class Times(MetadataTest):
         store.run_larder("drain", store.names()[0])
         wait_for("the old replicas are gone", lambda: not store.files(store.volumes[0]))
         self.rebuild(store)
-        self.assertEqual(self.times(store), expected)
+        self.assertEqual(self.listed_times(store), expected)
 
     @unittest.skipUnless(shutil.which("nginx") or os.path.exists("/usr/sbin/nginx"), "nginx is not installed")
     def test_nginx_keeps_the_masters_time(self):
         store = self.new_cluster(volumes=1, nginx=True, start=False)
         clock = Clock(store.path("clock"))
-        clock.shift(-600)
+        clock.shift(seconds=-600)
         clock.apply_to(store.master)
         start_together(store.volumes)
         store.start_master()
         self.expect(store.put("/k", b"value"), 201)
         expected = self.expect(store.request("GET", "/k", query="relay", follow=False), 200).headers
+
         self.rebuild(store)
+
         found = self.expect(store.request("GET", "/k", query="relay", follow=False), 200).headers
         self.assertEqual(found["last-modified"], expected["last-modified"])
 
@@ -281,9 +320,11 @@ class Times(MetadataTest):
         clock.apply_to(*store.servers())
         store.volumes[0].stop()
         store.volumes[0].start()
+
         run_larder("rebuild", "--db", store.path("index"), "--replicas", "1", "--subvolumes", "2",
                    "--volumes", store.names()[0], variables=clock.environment())
         store.start_master()
+
         wait_for("the status warns of the clock",
                  lambda: "confirm-clock" in str(store.admin("/admin/status")["problems"]))
 
@@ -295,21 +336,24 @@ class CompleteEntries(MetadataTest):
         store = self.start_s3_store(volumes=1)
         self.put(LOCKED)
         self.put()
-        expected = self.times(store)
+        expected = self.listed_times(store)
         self.rebuild(store)
         store.volumes[0].stop()
-        self.assertEqual(self.times(store), expected)
+        self.assertEqual(self.listed_times(store), expected)
         self.assertNotIn("event=settings-read", store.master.log_text())
 
     def test_a_restore_writes_complete_entries_and_reports_a_lost_lock(self):
         store = self.start_s3_store(volumes=1)
         backup, _ = self.backup(store)
         version = self.put(LOCKED)
-        expected = self.times(store)
+        expected = self.listed_times(store)
         self.lose_index(store)
         copy_without_attributes(store.volumes[0])
         self.start_restored(store, backup)
-        self.assertIn("it has a legal hold", self.repair(store, status=1))
+
+        report = self.repair(store, status=1)
+
+        self.assertIn("it has a legal hold", report)
         self.is_locked(version)
         store.volumes[0].stop()
-        self.assertEqual(self.times(store), expected)
+        self.assertEqual(self.listed_times(store), expected)
