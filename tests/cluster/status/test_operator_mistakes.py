@@ -7,80 +7,95 @@ import contextlib
 import http.server
 import os
 import shutil
-import socket
 import threading
 import unittest
 
 from command_runner import ANY, FAILURE, run_command
-from harness import SLOW, ClusterTest, fetch, free_port
+from harness import SLOW, ClusterTest, fetch
 from healing import wait_state
+from http_relay import HttpRelay
 from masters import MastersTest
 from timing import racing, real_timeouts
 from tool_cases import OperatorTest
 from waiting import wait_for
 
+KIB = 1 << 10
+MIB = 1 << 20
+
+
+def set_option(server, name, value):
+    """Changes an option on the server's command line, for its next start."""
+    server.argv[server.argv.index(name) + 1] = value
+
+
+class FailsAfterOneRequest(HttpRelay):
+    """Forwards the first request, and closes every later connection without a response."""
+
+    has_responded = False
+
+    def respond(self, request):
+        if self.has_responded:
+            raise ConnectionAbortedError
+        self.has_responded = True
+        return self.forward(request)
+
 
 class WrongAddressTest(OperatorTest):
-    def test_a_master_is_no_volume(self):
-        """A master is refused as a volume, both by add-volume and on the command line."""
+    def test_add_volume_refuses_the_address_of_a_master(self):
         cluster = self.new_cluster(volumes=2, replicas=1)
-        own = "127.0.0.1:%d" % cluster.port
+        master_address = cluster.master.address
 
-        for options in [], ["--replace"]:
-            refusal = cluster.run_larder("add-volume", *options, own, exit_status=1)
-            self.assertIn("the server at %s is a master" % own, refusal.stderr)
-        self.assertIsNone(self.volume(cluster, own))
+        for options in ([], ["--replace"]):
+            refusal = cluster.run_larder("add-volume", *options, master_address, exit_status=1)
+            self.assertIn(f"the server at {master_address} is a master", refusal.stderr)
 
-        # With the master in --volumes, the store reports the mistake and works with the real volumes.
+        self.assertIsNone(self.volume(cluster, master_address))
+
+    def test_a_master_among_the_volumes_on_the_command_line_is_reported_and_not_used(self):
+        cluster = self.new_cluster(volumes=2, replicas=1)
+        master_address = cluster.master.address
+
         cluster.master.stop()
-        cluster.master = cluster.new_master(volumes=cluster.names() + [own])
+        cluster.master = cluster.new_master(volumes=[*cluster.names(), master_address])
         cluster.start_master()
-        cluster.client.close()
 
         def is_called_a_master():
-            volume = self.volume(cluster, own)
+            volume = self.volume(cluster, master_address)
             return volume["state"] == "foreign" and "the server is a master" in volume["why"]
         wait_for("the master says what that server is", is_called_a_master)
 
+        # The store works with the real volumes.
         for number in range(20):
-            self.expect(cluster.put("/k/%d" % number, "x"), 201)
+            self.expect(cluster.put(f"/k/{number}", "x"), 201)
         self.assertEqual(len(cluster.list()["keys"]), 20)
 
     def test_a_volume_that_fails_just_after_the_probe_is_added_but_not_used(self):
-        """The address passes only the master's first request on to a real volume, and then closes its
-        port."""
         cluster = self.new_cluster(volumes=1)
         volume = cluster.new_volume()
-        listener = socket.create_server(("127.0.0.1", free_port()))
-        self.addCleanup(listener.close)
+        relay = self.enterContext(FailsAfterOneRequest(volume.address))
 
-        def relay_one_request():
-            with listener, listener.accept()[0] as master, \
-                    socket.create_connection(("127.0.0.1", volume.port)) as server:
-                server.sendall(master.recv(65536).replace(b"\r\n", b"\r\nConnection: close\r\n", 1))
-                master.sendall(server.makefile("rb").read())
+        finished = cluster.run_larder("add-volume", relay.address)
 
-        address = "127.0.0.1:%d" % listener.getsockname()[1]
-        threading.Thread(target=relay_one_request, daemon=True).start()
-        self.assertIn("added, but not used yet", cluster.run_larder("add-volume", address).stdout)
+        self.assertIn("added, but not used yet", finished.stdout)
 
-    def test_a_volume_of_another_store(self):
-        """The command reports the other store and refuses --replace. That store can still use the volume."""
+    def test_a_volume_of_another_store_is_neither_used_nor_replaced(self):
         other = self.new_cluster(volumes=1)
         self.expect(other.put("/k", "x"), 201)
-        address = other.names()[0]
+        address = other.volumes[0].address
         other.master.stop()
         cluster = self.new_cluster(volumes=1)
         self.expect(cluster.put("/k", "x"), 201)
 
         finished = cluster.run_larder("add-volume", address)
-        self.assertIn("not used: %s belongs to store" % address, finished.stdout)
+        self.assertIn(f"not used: {address} belongs to store", finished.stdout)
+
         refusal = cluster.run_larder("add-volume", "--replace", address, exit_status=1)
         self.assertIn("belongs to store", refusal.stderr)
         self.assertEqual(self.volume(cluster, address)["state"], "foreign")
 
+        # The other store can still use its volume.
         other.start_master()
-        other.client.close()
+        other.client.close()  # This drops the connection to the master's previous run.
         self.expect(other.put("/again", "x"), 201)
 
 
@@ -102,6 +117,7 @@ class Broken(http.server.BaseHTTPRequestHandler):
 
 @contextlib.contextmanager
 def broken_server(status, port=0):
+    """Runs a server that responds to everything with `status`, and yields its address."""
     handler = type("Handler", (Broken,), {"status": status})
     with http.server.ThreadingHTTPServer(("127.0.0.1", port), handler) as server:
         thread = threading.Thread(target=server.serve_forever)
@@ -122,19 +138,25 @@ class MovingTest(OperatorTest):
         volume = cluster.volumes[0]
         before = self.volume(cluster, volume.address)
         self.assertEqual(before["kind"], "larder")
+
         volume.stop()
-        with broken_server(503, volume.port):
+        with broken_server(status=503, port=volume.port):
             wait_state(cluster, volume, "down")
             after = self.volume(cluster, volume.address)
-            self.assertEqual((after["kind"], after["id"]), ("larder", before["id"]))
+            self.assertEqual(after["kind"], "larder")
+            self.assertEqual(after["id"], before["id"])
+
         volume.start()
         wait_state(cluster, volume, "up")
 
     @real_timeouts
-    def test_the_old_address_hangs(self):
+    def test_a_move_is_refused_while_the_old_address_hangs(self):
         """The volume may still be running there, so the master refuses the move until it is down."""
         cluster = self.new_cluster(volumes=2, master_options=["--voltimeout", "2s"])
-        volume, copy = cluster.volumes[0], cluster.path("copy")
+        volume = cluster.volumes[0]
+
+        # A second server runs on a copy of the volume's directory.
+        copy = cluster.path("copy")
         volume.stop()
         shutil.copytree(volume.dir, copy)
         volume.start()
@@ -149,7 +171,8 @@ class MovingTest(OperatorTest):
 
         # It is accepted once the volume counts as down.
         wait_state(cluster, volume, "down")
-        self.assertIn("is now at " + moved.address, cluster.run_larder("add-volume", moved.address).stdout)
+        finished = cluster.run_larder("add-volume", moved.address)
+        self.assertIn("is now at " + moved.address, finished.stdout)
         volume.kill()
 
     def test_replace_is_refused_while_the_volume_is_up_elsewhere(self):
@@ -162,7 +185,7 @@ class MovingTest(OperatorTest):
 
         # An empty volume starts at the old address, which is still the name of the volume that has moved.
         os.mkdir(cluster.path("other"))
-        volume.argv[volume.argv.index("--dir") + 1] = cluster.path("other")
+        set_option(volume, "--dir", cluster.path("other"))
         volume.start()
 
         response = fetch("POST", cluster.url + "/admin/add-volume?replace", volume.address.encode())
@@ -175,24 +198,29 @@ class ReconcileTest(ClusterTest):
     """`larder verify --repair` corrects a restored index by posting records to /admin/reconcile, between
     ?begin and ?end. This is called a reconciliation."""
 
-    def test_bad_bodies(self):
-        """No part of a bad body is applied, and the reconciliation can continue."""
+    def test_no_part_of_a_bad_body_is_applied(self):
         cluster = self.new_cluster(volumes=1)
         self.expect(cluster.put("/k", "x"), 201)
+        deletion = b'{"key":"/k","value":null,"work":null}'  # This valid record would remove /k.
+        invalid_bodies = {
+            "invalid JSON": b"{",
+            "JSON without records": b"[]",
+            "the deletion, and a record without a key": b'{"records":[%s,{}]}' % deletion,
+            "the deletion, and an unparsable value":
+                b'{"records":[%s,{"key":"/l","value":"L1 what is this"}]}' % deletion,
+        }
+        oversized_body = b'{"records":[%s]}' % (b" " * (4 * MIB))  # The limit is 4 MiB.
 
         def post(query="", body=b""):
             return fetch("POST", cluster.url + "/admin/reconcile" + query, body, timeout=30 * SLOW)
 
         self.expect(post("?begin"), 204)
-        deletion = b'{"key":"/k","value":null,"work":null}'  # This valid record would remove /k.
-        # The bodies are invalid JSON, JSON without records, and the deletion followed by a record that has no
-        # key or an unparsable value.
-        for body in (b"{", b"[]", b'{"records":[%s,{}]}' % deletion,
-                     b'{"records":[%s,{"key":"/l","value":"L1 what is this"}]}' % deletion):
-            with self.subTest(body):
+        for name, body in invalid_bodies.items():
+            with self.subTest(name):
                 self.expect(post(body=body), 400)
-        self.expect(post(body=b'{"records":[%s]}' % (b" " * (4 << 20))), 413)  # The limit is 4 MiB.
+        self.expect(post(body=oversized_body), 413)
 
+        # The reconciliation ends normally, and the store still has /k.
         self.expect(post("?end"), 204)
         self.assertEqual(self.expect(cluster.get("/k"), 200).body, b"x")
         cluster.wait_master_ready()
@@ -200,33 +228,36 @@ class ReconcileTest(ClusterTest):
 
 
 class WrongIndexTest(OperatorTest):
-    def setUp(self):
-        self.cluster = self.new_cluster(volumes=2)
+    def store_with_a_stopped_master(self):
+        cluster = self.new_cluster(volumes=2, subvolumes=10)
         for number in range(20):
-            self.expect(self.cluster.put("/k/%d" % number, "x"), 201)
-        self.cluster.master.stop()
+            self.expect(cluster.put(f"/k/{number}", "x"), 201)
+        cluster.master.stop()
+        return cluster
 
     def test_verify_suspects_a_wrong_db_option(self):
         """A misspelt --db creates a new index. `larder verify` says so once, and not for each object."""
-        cluster = self.cluster
-        cluster.master.argv[cluster.master.argv.index("--db") + 1] = cluster.path("index-misspelt")
+        cluster = self.store_with_a_stopped_master()
+        set_option(cluster.master, "--db", cluster.path("index-misspelt"))
         cluster.start_master(ready=False)
         wait_for("the volumes are foreign",
                  lambda: {self.volume(cluster, name)["state"] for name in cluster.names()} == {"foreign"})
+
         refusal = cluster.run_larder("verify", exit_status=2)
+
         self.assertEqual(refusal.stdout, "")
         self.assertRegex(refusal.stderr, r"^larder: .*belongs to store .*is --db right\?.*\n$")
 
     def test_a_changed_number_of_subvolumes_is_refused(self):
         """The index was made with --subvolumes 10. The log names that number, and then blames an option."""
-        cluster = self.cluster
-        cluster.master.argv[cluster.master.argv.index("--subvolumes") + 1] = "4"
+        cluster = self.store_with_a_stopped_master()
+        set_option(cluster.master, "--subvolumes", "4")
 
         refusal = run_command(*cluster.master.argv, exit_status=FAILURE)
 
-        lines = refusal.stderr.splitlines()
-        self.assertIn("--subvolumes 10", lines[-2])
-        self.assertIn("an option is invalid", lines[-1])
+        *_, cause, verdict = refusal.stderr.splitlines()
+        self.assertIn("--subvolumes 10", cause)
+        self.assertIn("an option is invalid", verdict)
 
 
 class DeadVolumeTest(OperatorTest):
@@ -238,32 +269,43 @@ class DeadVolumeTest(OperatorTest):
         dead = cluster.volume_of(cluster.record("/k")["volumes"][0])
         dead.kill()
         wait_state(cluster, dead, "down")
-        self.assertIn("add --lost", cluster.run_larder("drain", "--wait", dead.address).stdout)
+
+        drain = cluster.run_larder("drain", "--wait", dead.address)
+
+        self.assertIn("add --lost", drain.stdout)
         cluster.run_larder("remove-volume", dead.address, exit_status=1)
         cluster.run_larder("remove-volume", "--lost", dead.address)
 
 
 class NoRoomTest(OperatorTest):
     def test_a_drain_warns_until_enough_other_volumes_exist(self):
-        cluster = self.new_cluster(volumes=3)
+        cluster = self.new_cluster(volumes=3, replicas=3)
         self.expect(cluster.put("/k", "x"), 201)
+        drained = cluster.volumes[0]
 
-        text = cluster.run_larder("drain", "--no-wait", cluster.names()[0]).stdout
-        self.assertIn("--replicas 3 requires 3 other volumes, and the store has 2", text)
-        self.assertIn("larder add-volume", text)
+        drain = cluster.run_larder("drain", "--no-wait", drained.address)
+        self.assertIn("--replicas 3 requires 3 other volumes, and the store has 2", drain.stdout)
+        self.assertIn("larder add-volume", drain.stdout)
         self.assertIn("drain cannot finish", cluster.run_larder("status", exit_status=ANY).stdout)
 
-        cluster.new_volume()
-        with racing():  # The warning must end before the drain does.
-            cluster.run_larder("add-volume", cluster.names()[3])
+        # The warning must end before the drain does. racing() keeps the harness from waiting for the drain.
+        fourth = cluster.new_volume()
+        with racing():
+            cluster.run_larder("add-volume", fourth.address)
         self.assertNotIn("drain cannot finish", cluster.run_larder("status", exit_status=ANY).stdout)
-        cluster.run_larder("drain", "--wait", cluster.names()[0])
+        cluster.run_larder("drain", "--wait", drained.address)
+
+    def put_until_refused(self, cluster, size):
+        while True:
+            response = self.expect(cluster.put(self.key(), b"x" * size), 201, 507)
+            if response.status == 507:
+                return
 
     @unittest.skipUnless(os.getuid() == 0, "needs root to mount")
     def test_disks_that_puts_have_filled_are_reported_as_full(self):
         """PUTs fill the disks up to the reserve, but not beyond it."""
         base = "/tmp/larder-full.%d" % os.getpid()
-        self.addCleanup(shutil.rmtree, base, True)
+        self.addCleanup(shutil.rmtree, base, ignore_errors=True)
         with contextlib.ExitStack() as mounts:
             cluster = self.new_cluster(volumes=0, replicas=2, subvolumes=1, start=False)
             for number in range(2):
@@ -278,19 +320,21 @@ class NoRoomTest(OperatorTest):
             cluster.master = cluster.new_master()
             cluster.start_master()
 
-            for size in 1 << 20, 128 << 10:
-                while self.expect(cluster.put(self.key(), b"x" * size), 201, 507).status == 201:
-                    pass
+            self.put_until_refused(cluster, size=MIB)
+            self.put_until_refused(cluster, size=128 * KIB)
 
-            def stays_full(volume):
-                """A volume can underestimate its free space for a second, which ends the loop early."""
-                self.expect(fetch("PUT", volume.url + self.key(), b"x" * (128 << 10)), 201, 507)
+            def top_up_and_is_full(volume):
+                """A volume can underestimate its free space for a second, and so refuse a PUT too early."""
+                self.expect(fetch("PUT", volume.url + self.key(), b"x" * (128 * KIB)), 201, 507)
                 # A full disk stays full until its free space exceeds the reserve by a sixteenth.
-                return (shutil.disk_usage(volume.dir).free < (8 << 20) * 17 // 16 and
-                        cluster.admin("/admin/health", volume)["subvolumes"][""]["state"] == "full")
+                reserve = 8 * MIB
+                if shutil.disk_usage(volume.dir).free >= reserve + reserve // 16:
+                    return False
+                only_disk = cluster.admin("/admin/health", volume)["subvolumes"][""]
+                return only_disk["state"] == "full"
 
             for volume in cluster.volumes:
-                wait_for("%s is full" % volume.name, lambda volume=volume: stays_full(volume))
+                wait_for("%s is full" % volume.name, lambda volume=volume: top_up_and_is_full(volume))
             wait_for("the master knows of both",
                      lambda: b"2 volumes are full" in fetch("GET", cluster.url + "/admin/ready").body)
 
@@ -298,8 +342,7 @@ class NoRoomTest(OperatorTest):
             self.assertRegex(text, "^writes are refused: .*2 volumes are full ")
             cluster.close()
 
-    def test_disk_of_the_index_is_full(self):
-        """The message must not advise adding a volume, which would not help."""
+    def test_a_full_index_disk_is_not_blamed_on_the_volumes(self):
         cluster = self.new_cluster(volumes=1, start=False)
         cluster.master.argv += ["--reserve", "4000T"]  # No disk has that much free space.
         cluster.volumes[0].start()
@@ -312,8 +355,7 @@ class NoRoomTest(OperatorTest):
 
 
 class SilentEtcdTest(MastersTest):
-    def test_etcd_never_answered(self):
-        """From the start, every refusal names the etcd that the master is waiting for."""
+    def test_refusals_name_an_etcd_that_has_never_responded(self):
         cluster = self.new_masters(masters=1, volumes=1, start=False)
         cluster.etcds[0].kill()
         cluster.volumes[0].start()
@@ -332,16 +374,20 @@ class SilentEtcdTest(MastersTest):
         cluster.wait_master_ready()
         self.expect(cluster.put("/k", "x"), 201)
 
-    def test_no_json_gateway(self):
+    def test_refusals_advise_enabling_the_json_gateway(self):
         """A server that responds with 404 stands in for etcd 3.4 without its JSON gateway, which is off if
         etcd was started with a config file."""
-        with broken_server(404) as address:
+        with broken_server(status=404) as address:
             cluster = self.new_cluster(volumes=1, start=False)
             cluster.volumes[0].start()
             cluster.master.argv += ["--cluster", "http://" + address]
             cluster.start_master(ready=False)
-            for text in cluster.put("/k", "x").body, cluster.run_larder("status", exit_status=1).stdout_bytes:
-                self.assertIn(b"enable-grpc-gateway", text)
+
+            refusal = cluster.put("/k", "x")
+            status = cluster.run_larder("status", exit_status=1)
+
+            self.assertIn(b"enable-grpc-gateway", refusal.body)
+            self.assertIn("enable-grpc-gateway", status.stdout)
             cluster.close()
 
 

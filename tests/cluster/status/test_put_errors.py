@@ -9,59 +9,64 @@ from waiting import wait_for, wait_for_log
 
 
 class ReasonsTest(ClusterTest):
-    def assert_names_killed_volumes(self, cluster, body):
-        """Checks that the body names the second and the third volume, and not the first."""
-        self.assertEqual([volume.address.encode() in body for volume in cluster.volumes], [False, True, True],
-                         body)
-
-    def test_volumes_are_down(self):
-        """The error names the volumes both before and after the master has noticed that they are down."""
+    def test_a_refusal_names_the_volumes_that_are_down(self):
         cluster = self.new_cluster(volumes=3)
+        running, *killed = cluster.volumes
         self.expect(cluster.put("/k", "1"), 201)
 
+        def assert_names_only_the_killed_volumes(body):
+            self.assertNotIn(running.address.encode(), body)
+            for volume in killed:
+                self.assertIn(volume.address.encode(), body)
+
+        # Two volumes die after the master has chosen them, which "100 Continue" shows. If they died earlier,
+        # the master might notice that one is down, and try only the other.
         with Raw(cluster.port) as upload:
-            # The master chooses the volumes first. Otherwise it might notice that one is down, and try
-            # only the other.
             upload.send(b"PUT /new HTTP/1.1\r\nHost: x\r\nContent-Length: 1\r\nExpect: 100-continue\r\n\r\n")
             self.expect(upload.answer(), 100)
-            for volume in cluster.volumes[1:]:
+            for volume in killed:
                 volume.kill()
-            self.assert_names_killed_volumes(cluster, self.expect(upload.send(b"2").answer(), 503).body)
+            upload.send(b"2")
+            refusal = self.expect(upload.answer(), 503)
+        assert_names_only_the_killed_volumes(refusal.body)
 
+        # The refusal also names them once the master knows that they are down.
         def refusal_that_says_down():
             body = cluster.put("/new", "2").body
-            return b"are down" in body and body
-        self.assert_names_killed_volumes(cluster,
-                                         wait_for("the master has noticed it", refusal_that_says_down))
+            return body if b"are down" in body else None
+        body = wait_for("the master has noticed it", refusal_that_says_down)
+        assert_names_only_the_killed_volumes(body)
 
         # Writes work again when the volumes return.
-        for volume in cluster.volumes[1:]:
+        for volume in killed:
             volume.start()
         wait_for("an upload succeeds", lambda: cluster.put("/new", "2").status == 201)
 
-    def test_disk_of_the_index_is_full(self):
+    def test_a_refusal_names_the_index_and_its_reserve_if_that_disk_is_full(self):
+        reserve_gib = 1024 * 1024  # No disk has this much free space.
         cluster = self.new_cluster(volumes=1, start=False)
-        # No disk has this much free space. The refusal gives the same amount in MiB.
-        cluster.master.argv += ["--reserve", "%dG" % (1 << 20)]
+        cluster.master.argv += ["--reserve", f"{reserve_gib}G"]
         cluster.volumes[0].start()
         cluster.start_master(ready=False)
 
         def refusal_for_space():
             response = cluster.put("/k", "1")
-            return response.status == 507 and response.body
-        body = wait_for("uploads are refused", refusal_for_space)
+            return response.body.decode() if response.status == 507 else None
+        message = wait_for("uploads are refused", refusal_for_space)
 
-        for word in (os.path.basename(cluster.path("index")), "%d MiB" % (1 << 30), "--reserve"):
-            self.assertIn(word.encode(), body)
+        self.assertIn(os.path.basename(cluster.path("index")), message)
+        self.assertIn(f"{reserve_gib * 1024} MiB", message)
+        self.assertIn("--reserve", message)
 
 
 @real_timeouts
 class EtcdReasonTest(MastersTest):
-    def test_etcd_does_not_answer(self):
+    def test_a_refusal_names_an_etcd_that_does_not_respond(self):
         cluster = self.new_masters(masters=1, volumes=1)
-        self.expect(cluster.put_at(cluster.masters[0], "/k", "1"), 201)
+        [master] = cluster.masters
+        self.expect(cluster.put_at(master, "/k", "1"), 201)
+
         cluster.etcds[0].kill()
-        master = cluster.masters[0]
 
         def refusal_names_etcd():
             response = self.expect(cluster.put_at(master, "/k", "2", timeout=30), 201, 503)
@@ -76,7 +81,7 @@ class EtcdReasonTest(MastersTest):
 
         # Writes work again when etcd returns. put_soon() retries until the PUT succeeds.
         cluster.etcds[0].start()
-        cluster.put_soon(cluster.masters[0], "/k", "3", 30 * SLOW)
+        cluster.put_soon(master, "/k", "3", seconds=30 * SLOW)
 
 
 if __name__ == "__main__":

@@ -25,36 +25,40 @@ class Advice(ClusterTest):
         def reasons_for_refused_volumes():
             return "".join(volume.get("why", "") for volume in cluster.admin("/admin/volumes")["volumes"])
 
-        for _ in range(2):  # At the second start, the new index exists already.
-            with racing():
+        for start in ("the start that creates the new index", "the start that finds the new index"):
+            with racing():  # The harness must not wait for this store to settle.
                 cluster.master.start()
             why = wait_for("the volume is refused", reasons_for_refused_volumes)
-            self.assertIn("'larder rebuild'", why)
-            self.assertIn(b"'larder rebuild'", cluster.get("/a").body)
+            self.assertIn("'larder rebuild'", why, start)
+            self.assertIn(b"'larder rebuild'", cluster.get("/a").body, start)
             cluster.master.stop()
+
         self.assertNotIn("drain it", cluster.master.log_text())
 
     def test_commands_name_a_mistyped_volume_and_its_removal(self):
         cluster = self.new_cluster(volumes=1)
         for number in range(30):
             self.expect(cluster.put(f"/{number}", "a"), 201)
-        wrong = f"127.0.0.1:{free_port()}"
-        removal = "remove-volume", "--lost", wrong
-        rebuild = ("rebuild", "--db", cluster.path("rebuilt"), "--replicas", "1",
-                   "--volumes", cluster.volumes[0].address)
+        mistyped = f"127.0.0.1:{free_port()}"  # Nothing listens at this address.
+        advice = f"'larder remove-volume --lost {mistyped}'"
 
-        # Nothing listens at the added address. Each command must advise how to remove it.
-        results = [cluster.run_larder("add-volume", wrong), cluster.run_larder("rebalance", exit_status=1),
-                   cluster.run_larder("verify", exit_status=2), cluster.run_larder("status", exit_status=1)]
+        # Each command advises how to remove the volume.
+        self.assertIn(advice, cluster.run_larder("add-volume", mistyped).stdout)
+        self.assertIn(advice, cluster.run_larder("rebalance", exit_status=1).stderr)
+        self.assertIn(advice, cluster.run_larder("verify", exit_status=2).stderr)
+        self.assertIn(advice, cluster.run_larder("status", exit_status=1).stdout)
+
+        # So does a rebuild, which learns of the mistyped volume from the real one.
         cluster.master.stop()
-        results.append(cluster.run_larder(*rebuild, master=False, exit_status=2))
-        for finished in results:
-            self.assertIn(f"'larder {' '.join(removal)}'", finished.output)
+        rebuild = cluster.run_larder("rebuild", "--db", cluster.path("rebuilt"), "--replicas", "1",
+                                     "--volumes", cluster.volumes[0].address, master=False, exit_status=2)
+        self.assertIn(advice, rebuild.stderr)
 
-        # The advised command ends the trouble.
+        # After the advised command, the others succeed.
         cluster.start_master()
-        for command in removal, ["rebalance"], ["verify"]:
-            cluster.run_larder(*command)
+        cluster.run_larder("remove-volume", "--lost", mistyped)
+        cluster.run_larder("rebalance")
+        cluster.run_larder("verify")
 
     def test_the_advised_subvolumes_include_the_right_number(self):
         """The index was made with --subvolumes 4, so the master refuses 1, and says which numbers would
@@ -69,10 +73,18 @@ class Advice(ClusterTest):
         self.assertIn("4", re.findall(r"\d+", advised))
 
 
+def option_groups(help_text):
+    """Returns the long names of the options, in the groups into which blank lines divide them."""
+    options_text = help_text.partition("\nOptions:\n")[2]
+    *sections, _closing_paragraph = options_text.split("\n\n")
+    return [re.findall(r"(?m)^  (?:-., |    )--(\S+)", section) for section in sections]
+
+
 class Defaults(ClusterTest):
     def test_a_pinned_server_runs_one_event_loop(self):
         volume = self.new_cluster(volumes=1, start=False).volumes[0]
-        volume.argv = ["taskset", "-c", str(min(os.sched_getaffinity(0))), *volume.argv]
+        one_processor = min(os.sched_getaffinity(0))
+        volume.argv = ["taskset", "-c", str(one_processor), *volume.argv]
 
         volume.start()
         volume.stop()
@@ -80,12 +92,19 @@ class Defaults(ClusterTest):
         self.assertIn(" threads=1\n", volume.log_text())
 
     def test_the_help_begins_with_the_everyday_options(self):
-        for program, *command in ["larder-master"], ["larder-volume"], ["larder", "server"]:
-            text = run_command(f"{BIN}/{program}", *command, "--help").stdout
-            # Blank lines divide the options into groups. The first group must be short, and no group long.
-            sections = text.partition("\nOptions:\n")[2].split("\n\n")[:-1]
-            groups = [re.findall(r"(?m)^  (?:-., |    )--(\S+)", section) for section in sections]
+        commands = {
+            "the master": [BIN + "/larder-master"],
+            "the volume server": [BIN + "/larder-volume"],
+            "larder server": [BIN + "/larder", "server"],
+        }
 
-            self.assertIn("listen", groups[0])
-            self.assertLessEqual(len(groups[0]), 12)
-            self.assertTrue(all(1 <= len(group) <= 20 for group in groups), groups)
+        for name, command in commands.items():
+            with self.subTest(name):
+                groups = option_groups(run_command(*command, "--help").stdout)
+
+                # The first group must be short, and no group long.
+                self.assertIn("listen", groups[0])
+                self.assertLessEqual(len(groups[0]), 12)
+                for group in groups:
+                    self.assertGreaterEqual(len(group), 1, groups)
+                    self.assertLessEqual(len(group), 20, group)

@@ -19,78 +19,93 @@ from timing import real_timeouts
 from waiting import wait_for, wait_for_log
 
 
+def ready_text(cluster):
+    return fetch("GET", cluster.url + "/admin/ready").body.decode()
+
+
+def kill_and_wait_until_down(cluster, volume):
+    volume.kill()
+    wait_state(cluster, volume, "down")
+
+
 class VerdictTest(ClusterTest):
-    def verdict(self, cluster, **options):
-        """Returns the first line of `larder status`, and the remaining text. Checks that /admin/ready, the
-        JSON and the metrics agree with that line."""
-        first, _, rest = cluster.run_larder("status", **options).stdout.partition("\n")
-        self.assertRegex(rest, r"(?s)\nVOLUME .*\nkeys .*\nroom .*\nversion .*\nrequests\n")
+    def checked_status(self, cluster, exit_status=0):
+        """Returns the verdict of `larder status`, and the details below it. Checks that /admin/ready, the
+        JSON and the metrics agree with the verdict."""
+        status = cluster.run_larder("status", exit_status=exit_status)
+        verdict, _, details = status.stdout.partition("\n")
+        is_ready = verdict.startswith("ready")
+        self.assertRegex(details, r"(?s)\nVOLUME .*\nkeys .*\nroom .*\nversion .*\nrequests\n")
 
         ready = fetch("GET", cluster.url + "/admin/ready")
-        self.assertEqual(ready.body.decode().strip(), first)
-        self.assertEqual(ready.status, 200 if first.startswith("ready") else 503)
+        self.assertEqual(ready.body.decode().strip(), verdict)
+        self.assertEqual(ready.status, 200 if is_ready else 503)
 
         page = cluster.run_larder("status", "--json").json()["status"]
-        self.assertEqual(page["verdict"], first)
-        self.assertEqual(page["ready"], ready.status == 200)
+        self.assertEqual(page["verdict"], verdict)
+        self.assertEqual(page["ready"], is_ready)
 
         metrics = fetch("GET", cluster.url + "/admin/metrics").body.decode()
-        self.assertIn("\nlarder_ready %d\n" % page["ready"], metrics)
-        return first, rest
+        self.assertIn(f"\nlarder_ready {int(is_ready)}\n", metrics)
+        return verdict, details
 
     def wait_ready_says(self, cluster, *words):
         """Waits for all the words, because several checks find the effects of one event at different
         times."""
         def is_said():
-            said = fetch("GET", cluster.url + "/admin/ready").body.decode()
+            said = ready_text(cluster)
             return all(word in said for word in words)
         wait_for("/admin/ready says %r" % (words,), is_said)
 
-    def wait_refused(self, cluster, *statuses):
-        """Waits until a PUT is refused, and /admin/ready reports that."""
-        wait_for("a write is refused", lambda: cluster.put(self.key(), "x").status in statuses)
+    def wait_refused(self, cluster, status):
+        """Waits until a PUT is refused with this status, and /admin/ready reports a refusal."""
+        wait_for("a write is refused", lambda: cluster.put(self.key(), "x").status == status)
         wait_for("the master knows", lambda: fetch("GET", cluster.url + "/admin/ready").status == 503)
 
-    def test_volumes_that_are_down(self):
-        cluster = self.new_cluster()
-        self.assertEqual(self.verdict(cluster)[0], "ready")
+    def test_the_verdict_worsens_with_each_volume_that_is_down(self):
+        cluster = self.new_cluster(volumes=3, replicas=3)
+        first, second, third = cluster.volumes
+        verdict, _ = self.checked_status(cluster)
+        self.assertEqual(verdict, "ready")
 
         # With one volume down, the status warns, but writes work.
-        cluster.volumes[0].kill()
-        wait_state(cluster, cluster.volumes[0], "down")
-        first, rest = self.verdict(cluster, exit_status=1)
-        self.assertRegex(first, r"^ready, but 1 volume is down \(%s\)" % cluster.names()[0])
-        self.assertIn("Start the volume server", rest)
+        kill_and_wait_until_down(cluster, first)
+        verdict, details = self.checked_status(cluster, exit_status=1)
+        self.assertRegex(verdict, rf"^ready, but 1 volume is down \({first.address}\)")
+        self.assertIn("Start the volume server", details)
         self.expect(cluster.put("/k", "x"), 201)
 
         # With two down, the status and a refused write give the same reason.
-        cluster.volumes[1].kill()
-        wait_state(cluster, cluster.volumes[1], "down")
+        kill_and_wait_until_down(cluster, second)
         self.wait_refused(cluster, 503)
-        first, rest = self.verdict(cluster, exit_status=1)
-        self.assertRegex(first, "^writes are refused: 2 volumes are down .*needs 2 available volumes$")
-        self.assertIn(first, cluster.put("/other", "x").body.decode())
-        self.assertIn("remove-volume", rest)
+        verdict, details = self.checked_status(cluster, exit_status=1)
+        self.assertRegex(verdict, "^writes are refused: 2 volumes are down .*needs 2 available volumes$")
+        self.assertIn("remove-volume", details)
+        refusal = cluster.put("/other", "x")
+        self.assertIn(verdict, refusal.body.decode())
 
         # With all three down, reads are refused too.
-        cluster.volumes[2].kill()
-        wait_state(cluster, cluster.volumes[2], "down")
-        self.assertRegex(self.verdict(cluster, exit_status=1)[0], "^writes and reads are refused: ")
+        kill_and_wait_until_down(cluster, third)
+        verdict, _ = self.checked_status(cluster, exit_status=1)
+        self.assertRegex(verdict, "^writes and reads are refused: ")
 
     def test_a_quarantined_replica_is_reported(self):
+        """A volume quarantines a corrupt replica: it moves the file to where it is no longer served."""
         cluster = self.new_cluster()
+        volume = cluster.volumes[0]
         self.expect(cluster.put("/k", b"x" * 5000), 201)
-        with open(cluster.volumes[0].dir + "/" + cluster.files(cluster.volumes[0])[0], "r+b") as value:
-            value.write(b"y")
+        [name] = cluster.files(volume)
+        with open(os.path.join(volume.dir, name), "r+b") as replica:
+            replica.write(b"y")
 
         cluster.run_larder("scrub", "--wait")
-        wait_for("the master knows", lambda: fetch("GET", cluster.url + "/admin/ready").body != b"ready\n")
+        wait_for("the master knows", lambda: ready_text(cluster) != "ready\n")
         # The corrupt replica counts as missing until it has been repaired.
-        wait_for("the replica is back", lambda: cluster.files(cluster.volumes[0]))
+        wait_for("the replica is back", lambda: cluster.files(volume))
         cluster.run_larder("repair", "--wait")
 
-        first, _ = self.verdict(cluster)
-        self.assertEqual(first, "ready, but 1 corrupt replica was quarantined (%s)" % cluster.names()[0])
+        verdict, _ = self.checked_status(cluster)
+        self.assertEqual(verdict, f"ready, but 1 corrupt replica was quarantined ({volume.address})")
 
     @unittest.skipUnless(os.path.exists(MKVDB), "needs mkvdb")
     def test_a_corrupt_record_is_reported(self):
@@ -103,22 +118,21 @@ class VerdictTest(ClusterTest):
 
         wait_for("the master has found the record",
                  lambda: cluster.admin("/admin/status")["damaged_records"] == 1)
-        first, rest = self.verdict(cluster, exit_status=1)
-        self.assertEqual(first, "ready, but some objects cannot be read: the index has corrupt "
-                                "records (1)")
-        self.assertIn("log lists them", rest)
+        verdict, details = self.checked_status(cluster, exit_status=1)
+        self.assertEqual(verdict, "ready, but some objects cannot be read: the index has corrupt records (1)")
+        self.assertIn("log lists them", details)
         wait_for_log(cluster.master, "/bad")
 
-    def test_restored_index(self):
+    def test_a_restored_index_is_reported_with_the_command_that_repairs_it(self):
         cluster = self.new_cluster()
         # This request marks the index as restored from a backup, which stops all writes.
         self.expect(fetch("POST", cluster.url + "/admin/reconcile?begin", b""), 204)
         self.wait_refused(cluster, 503)
-        first, rest = self.verdict(cluster, exit_status=1)
-        self.assertIn("restored", first)
-        self.assertIn("larder verify --repair", rest)
+        verdict, details = self.checked_status(cluster, exit_status=1)
+        self.assertIn("restored", verdict)
+        self.assertIn("larder verify --repair", details)
 
-    def test_disk_of_the_index_is_full(self):
+    def test_a_full_index_disk_is_reported(self):
         cluster = self.new_cluster(start=False)
         for volume in cluster.volumes:
             volume.start()
@@ -127,16 +141,16 @@ class VerdictTest(ClusterTest):
         cluster.start_master(ready=False)
         self.wait_refused(cluster, 507)
         # /admin/ready may give another reason until the master has checked all volumes.
-        wait_for("all volumes were asked",
-                 lambda: "--reserve" in fetch("GET", cluster.url + "/admin/ready").body.decode())
-        first, rest = self.verdict(cluster, exit_status=1)
-        self.assertIn(cluster.path("index"), first)
-        self.assertIn("Free up space", rest)
+        self.wait_ready_says(cluster, "--reserve")
+
+        verdict, details = self.checked_status(cluster, exit_status=1)
+        self.assertIn(cluster.path("index"), verdict)
+        self.assertIn("Free up space", details)
 
     @unittest.skipUnless(os.getuid() == 0, "needs root to mount")
-    def test_all_disks_are_full(self):
+    def test_full_disks_are_reported_until_they_have_space_again(self):
         base = "/tmp/larder-status.%d" % os.getpid()
-        self.addCleanup(shutil.rmtree, base, True)
+        self.addCleanup(shutil.rmtree, base, ignore_errors=True)
         with contextlib.ExitStack() as mounts:
             cluster = self.new_cluster(volumes=0, replicas=2, start=False)
             for number in range(2):
@@ -150,24 +164,24 @@ class VerdictTest(ClusterTest):
                 cluster.new_volume(directory=path, options=["--reserve", "1M"])
             cluster.master = cluster.new_master()
             cluster.start_master()
-            self.assertEqual(self.verdict(cluster)[0], "ready")
+            verdict, _ = self.checked_status(cluster)
+            self.assertEqual(verdict, "ready")
 
-            # Other files fill both disks. Writes get 507, and the status says what to do.
+            # Other files fill the 3 MiB above each disk's reserve. The status says what to do.
             for volume in cluster.volumes:
                 with open(volume.dir + "/other", "wb") as other:  # This file does not belong to the store.
                     other.write(b"x" * (3 << 20))
             self.wait_refused(cluster, 507)
             self.wait_ready_says(cluster, "writes are refused: ", " 2 volumes are full ")
-            _, rest = self.verdict(cluster, exit_status=1)
-            self.assertRegex(rest, "'Add a disk' in larder-disks.*'larder uploads'")
+            _, details = self.checked_status(cluster, exit_status=1)
+            self.assertRegex(details, "'Add a disk' in larder-disks.*'larder uploads'")
 
             # Writes work again when those files are removed.
             for volume in cluster.volumes:
                 os.unlink(volume.dir + "/other")
             cluster.wait_master_ready()
             # Each subvolume measures its own free space, and the store is ready before all of them have.
-            wait_for("no disk is full",
-                     lambda: b" full" not in fetch("GET", cluster.url + "/admin/ready").body)
+            wait_for("no disk is full", lambda: " full" not in ready_text(cluster))
             self.expect(cluster.put("/again", "x"), 201)
             cluster.close()
 
@@ -182,7 +196,8 @@ class VerdictTest(ClusterTest):
         # The status must not call this a pause.
         self.wait_ready_says(cluster, "writes and reads are refused: ",
                              "no connection to etcd at " + cluster.etcds[0].url)
-        self.assertIn("majority", self.verdict(cluster, exit_status=1)[1])
+        _, details = self.checked_status(cluster, exit_status=1)
+        self.assertIn("majority", details)
 
         # If the master cannot even create a socket, etcd is not to blame.
         connection = http.client.HTTPConnection(cluster.master.address, timeout=60 * SLOW)
@@ -195,54 +210,65 @@ class VerdictTest(ClusterTest):
         readiness()  # This opens the connection while the master can still accept one.
 
         # The three standard streams use up a limit of 3 descriptors.
-        limits = resource.prlimit(cluster.master.process.pid, resource.RLIMIT_NOFILE)
-        resource.prlimit(cluster.master.process.pid, resource.RLIMIT_NOFILE, (3, limits[1]))
+        soft_limit, hard_limit = resource.prlimit(cluster.master.pid, resource.RLIMIT_NOFILE)
+        resource.prlimit(cluster.master.pid, resource.RLIMIT_NOFILE, (3, hard_limit))
         try:
             wait_for("the cause is named", lambda: "this master is out of file descriptors" in readiness())
         finally:
-            resource.prlimit(cluster.master.process.pid, resource.RLIMIT_NOFILE, limits)
+            resource.prlimit(cluster.master.pid, resource.RLIMIT_NOFILE, (soft_limit, hard_limit))
 
 
 class CensusTest(ClusterTest):
-    def wait_copies(self, cluster, *copies):
-        """Waits for a complete count with these numbers of keys that have 0, 1, 2 … reachable replicas."""
-        def counted():
+    def wait_for_census(self, cluster, keys, replicas):
+        """Waits for a complete census in which all `keys` keys have `replicas` available replicas."""
+        # "copies" lists how many keys have 0, 1, 2 and 3 available replicas.
+        expected = [0, 0, 0, 0]
+        expected[replicas] = keys
+
+        def census_if_expected():
             census = cluster.admin("/admin/status")["census"]
-            return census["whole"] and census["copies"] == list(copies) and census
-        return wait_for("keys by copies are %s" % (copies,), counted)
+            return census if census["whole"] and census["copies"] == expected else None
+        return wait_for(f"{keys} keys have {replicas} replicas", census_if_expected)
 
-    def test_keys_by_copies(self):
-        cluster = self.new_cluster()
-        self.expect(cluster.put("/k/0", b"x" * 5000), 201)
+    def test_the_census_follows_the_volumes_that_fail_and_return(self):
+        keys = 19
+        size = 5000
+        cluster = self.new_cluster(volumes=3, replicas=3)
+        self.expect(cluster.put("/k/0", b"x" * size), 201)
         self.expect(cluster.request("UNLINK", "/k/0"), 204)
-        for number in range(1, 20):
-            self.expect(cluster.put("/k/%d" % number, b"x" * 5000), 201)
+        for number in range(1, keys + 1):
+            self.expect(cluster.put(f"/k/{number}", b"x" * size), 201)
 
-        # The census and the estimate of the used space leave out the unlinked key.
-        census = self.wait_copies(cluster, 0, 0, 0, 19)
-        room = cluster.admin("/admin/status")["room"]
-        # "at_most" would mean that the estimate is only an upper bound.
-        self.assertEqual((room["values_estimate"], room["at_most"]), (19 * 5000, False))
-        self.assertGreater(room["total"], room["free"])
-        # "below" counts the under-replicated keys.
-        self.assertEqual((census["keys"], census["unlinked"], census["below"]), (19, 1, 0))
-        cluster.run_larder("status")
+        # The census leaves out the unlinked key. "below" counts the under-replicated keys.
+        census = self.wait_for_census(cluster, keys, replicas=3)
+        self.assertEqual(census["keys"], keys)
+        self.assertEqual(census["unlinked"], 1)
+        self.assertEqual(census["below"], 0)
+        cluster.run_larder("status", exit_status=0)
 
-        # Each failed volume lowers every key's count by one.
-        for number, left in enumerate(((0, 0, 19, 0), (0, 19, 0, 0), (19, 0, 0, 0))):
-            cluster.volumes[number].kill()
-            wait_state(cluster, cluster.volumes[number], "down")
-            self.assertEqual(self.wait_copies(cluster, *left)["below"], 19)
-            text = cluster.run_larder("status", exit_status=1).stdout
-            self.assertRegex(text, r"\n  %d replicas? +19 keys +<- TOO FEW\n" % (2 - number))
-        self.assertIn("also: 19 of 19 objects have no available replica", text)
-        self.assertIn("\nlarder_keys_unreadable 19\n",
-                      fetch("GET", cluster.url + "/admin/metrics").body.decode())
+        # So does the estimate of the used space. "at_most" would mean that it is only an upper bound.
+        space = cluster.admin("/admin/status")["room"]
+        self.assertEqual(space["values_estimate"], keys * size)
+        self.assertIs(space["at_most"], False)
+        self.assertGreater(space["total"], space["free"])
+
+        # Each failed volume takes one replica from every key.
+        for volume, replicas_left in zip(cluster.volumes, (2, 1, 0), strict=True):
+            kill_and_wait_until_down(cluster, volume)
+            census = self.wait_for_census(cluster, keys, replicas=replicas_left)
+            self.assertEqual(census["below"], keys)
+            status = cluster.run_larder("status", exit_status=1).stdout
+            self.assertRegex(status, rf"\n  {replicas_left} replicas? +{keys} keys +<- TOO FEW\n")
+
+        # Now no object can be read.
+        self.assertIn(f"also: {keys} of {keys} objects have no available replica", status)
+        metrics = fetch("GET", cluster.url + "/admin/metrics").body.decode()
+        self.assertIn(f"\nlarder_keys_unreadable {keys}\n", metrics)
 
         # The counts recover with the volumes.
         for volume in cluster.volumes:
             volume.start()
-        self.wait_copies(cluster, 0, 0, 0, 19)
+        self.wait_for_census(cluster, keys, replicas=3)
 
 
 if __name__ == "__main__":

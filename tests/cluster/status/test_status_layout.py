@@ -1,21 +1,20 @@
 """`larder status` and the console's overview speak of machines, directories and space.
 
 A volume's free space excludes its --reserve, so a disk of 24 MiB with a reserve of 4 MiB shows 20M.
-console.shows() waits until the console's overview has a text.
+console.wait_for_text() waits until the console's overview has a text.
 """
 import contextlib
-import json
 import os
 import pty
 import re
 import shutil
 import socket
-import subprocess
 import tty
+from concurrent.futures import ThreadPoolExecutor
 
-from command_runner import ANY, run_command
+from command_runner import ANY, run_command, run_larder
 from console import Console
-from harness import BIN, ClusterTest, fetch
+from harness import ClusterTest, fetch
 from healing import wait_state
 from waiting import wait_for
 
@@ -23,21 +22,29 @@ MIB = 1 << 20
 HOST = socket.gethostname()
 
 
-def status_on_terminal(cluster, *options):
-    """Returns what `larder status` shows on a terminal of unknown width, which counts as 80 columns."""
-    ours, its = pty.openpty()
-    tty.setraw(its)
+def read_until_closed(screen):
     shown = b""
-    with open(ours, "rb", 0) as screen, subprocess.Popen(
-            [BIN + "/larder", "status", "-m", cluster.url, *options], stdout=its, stderr=its):
-        os.close(its)
-        with contextlib.suppress(OSError):  # Reading fails when the command has ended.
-            while more := screen.read(65536):
-                shown += more
+    with contextlib.suppress(OSError):  # Reading fails once the terminal has been closed.
+        while more := screen.read(65536):
+            shown += more
     return shown.decode()
 
 
-def words(text):
+def status_on_terminal(cluster, *options):
+    """Returns what `larder status` shows on a terminal of unknown width, which counts as 80 columns."""
+    screen_fd, terminal_fd = pty.openpty()
+    tty.setraw(terminal_fd)
+
+    # A thread reads the screen, because the command would block if the terminal's buffer filled up.
+    with open(screen_fd, "rb", buffering=0) as screen, ThreadPoolExecutor(max_workers=1) as pool:
+        reading = pool.submit(read_until_closed, screen)
+        with open(terminal_fd, "wb", buffering=0) as terminal:
+            run_larder("status", "-m", cluster.url, *options, stdout=terminal, stderr=terminal,
+                       exit_status=ANY)
+        return reading.result()
+
+
+def single_spaced(text):
     return " ".join(text.split())
 
 
@@ -49,11 +56,11 @@ class LayoutTest(ClusterTest):
         def shown():
             nonlocal screen
             screen = status_on_terminal(cluster)
-            return all(text in words(screen) for text in texts)
+            return all(text in single_spaced(screen) for text in texts)
         wait_for(f"the terminal shows {texts}", shown, every=0.1, explain=lambda: screen)
         return screen
 
-    def mount(self, path, mebibytes):
+    def mount_tmpfs(self, path, mebibytes):
         os.makedirs(path)
         mount = run_command("mount", "-t", "tmpfs", "-o", f"size={mebibytes}m", "none", path, exit_status=ANY)
         if mount.exit_status:
@@ -61,18 +68,18 @@ class LayoutTest(ClusterTest):
         self.addCleanup(run_command, "umount", "-l", path, exit_status=ANY)  # A test may have unmounted it.
         return path
 
-    def start(self, cluster):
+    def start_master_and_settle(self, cluster):
         cluster.master = cluster.new_master()
         cluster.start_master()
         cluster.settle()
 
-    def test_disks_that_fill_up_and_fail(self):
+    def test_both_views_follow_disks_that_fill_up_and_fail(self):
         cluster = self.new_cluster(volumes=0, replicas=2, start=False)
-        small = cluster.new_volume(directory=self.mount(cluster.path("small"), 24),
-                                   options=["--reserve", "4M"])
-        large = cluster.new_volume(directory=self.mount(cluster.path("large"), 64),
-                                   options=["--reserve", "4M"])
-        self.start(cluster)
+        small_disk = self.mount_tmpfs(cluster.path("small"), mebibytes=24)
+        large_disk = self.mount_tmpfs(cluster.path("large"), mebibytes=64)
+        small = cluster.new_volume(directory=small_disk, options=["--reserve", "4M"])
+        large = cluster.new_volume(directory=large_disk, options=["--reserve", "4M"])
+        self.start_master_and_settle(cluster)
         console = self.enterContext(Console(cluster))
 
         # The smaller disk limits what fits. Details appear only with --verbose.
@@ -83,14 +90,18 @@ class LayoutTest(ClusterTest):
         self.assertRegex(status_on_terminal(cluster, "--verbose"),
                          r"(?s)requests? without a response.*\nsequence ")
         # With ?part, the master reports only its own share of the status, which has no forecast.
-        self.assertNotIn("fits", json.loads(fetch("GET", cluster.url + "/admin/status?part").body)["room"])
+        self.assertNotIn("fits", cluster.admin("/admin/status?part")["room"])
+        # The console has the same facts. It puts a no-break space between a number and its unit.
         console.wait_for_text("Directories on " + HOST)
         console.wait_for_text("\xa0MiB more data fits, with 2 replicas")
 
-        # Another file fills the 20 MiB of the small disk. A warning begins at 85%, but the store stays ready.
-        with open(small.dir + "/other", "wb", 0) as other:
+        with open(small.dir + "/other", "wb", buffering=0) as other:
+            # Another file takes 16 of the small disk's 20 MiB, which causes no warning yet.
             other.write(bytes(16 * MIB))
-            self.assertNotIn("warning", self.await_screen(cluster, f"{small.address} up 80%"))
+            screen = self.await_screen(cluster, f"{small.address} up 80%")
+            self.assertNotIn("warning", screen)
+
+            # The warning begins at 17 MiB, or 85%, but the store stays ready.
             other.write(bytes(MIB))
             warning = f"space is running out on {HOST}:{small.dir} (85% used)"
             self.await_screen(cluster, warning)
@@ -99,6 +110,8 @@ class LayoutTest(ClusterTest):
             piped = cluster.run_larder("status")
             self.assertRegex(piped.stdout, r"(?s)^ready\n.*\nwarning +disk " + re.escape(warning))
             self.assertEqual(fetch("GET", cluster.url + "/admin/ready").body, b"ready\n")
+
+            # The file takes all the rest.
             other.write(bytes(4 * MIB))
         self.await_screen(cluster, f"{small.address} full 100% 0B", "no more data fits")
         console.wait_for_text(small.address + " full")
@@ -106,40 +119,46 @@ class LayoutTest(ClusterTest):
         # The large disk fails, and then its volume server does too.
         shutil.rmtree(large.dir, ignore_errors=True)
         screen = self.await_screen(cluster, f"{large.dir} {large.address} disk down")
-        self.assertLessEqual(max(map(len, screen.splitlines())), 80, screen)
+        for line in screen.splitlines():
+            self.assertLessEqual(len(line), 80, screen)
         console.wait_for_text(large.address + " disk down")
         self.assertNotIn(b"state good", console.get().body)  # This CSS class marks a healthy state.
         large.kill()
         self.await_screen(cluster, f"{large.dir} {large.address} down - -")
 
-    def test_one_of_several_disks_fails(self):
+    def test_only_the_failed_disk_of_a_volume_is_listed(self):
         cluster = self.new_cluster(volumes=1, subvolumes=2, start=False)
         volume = cluster.volumes[0]
-        disks = [self.mount(f"{volume.dir}/{name}", 8) for name in ("sv00", "sv01")]
+        self.mount_tmpfs(volume.dir + "/sv00", mebibytes=8)
+        failing_disk = self.mount_tmpfs(volume.dir + "/sv01", mebibytes=8)
         volume.start()
-        self.start(cluster)
+        self.start_master_and_settle(cluster)
         for number in range(40):
             self.expect(cluster.put(f"/{number}", "x"), 201)
         objects_on_sv01 = sum(path.startswith("sv01/") for path in cluster.files(volume))
 
-        run_command("umount", "-l", disks[1])
-        self.assertNotIn("sv00", self.await_screen(cluster, volume.address + " degraded", "sv01 down"))
+        run_command("umount", "-l", failing_disk)
+
+        screen = self.await_screen(cluster, volume.address + " degraded", "sv01 down")
+        self.assertNotIn("sv00", screen)
         with Console(cluster) as console:
             console.wait_for_text(f"{objects_on_sv01} of 40 objects have no available replica")
             # The console says "objects". It uses the word "key" only for an access key.
             self.assertNotRegex(console.text(), r"(?<![Aa]ccess )\bkeys?\b")
 
-    def test_encryption_is_declared_by_every_volume(self):
+    def test_the_status_says_which_volumes_have_not_declared_encryption(self):
         cluster = self.new_cluster(volumes=0, replicas=1, start=False)
         # With this option, the administrator declares that the volume's disks are encrypted.
         first = cluster.new_volume(options=["--encrypted-disks"])
-        # The name is not UTF-8, and would change a terminal's title.
+        # This name has an HTML tag, an escape sequence that would change a terminal's title, and a byte that
+        # is not UTF-8. The escape character and that byte are shown as "?".
         second = cluster.new_volume(directory=cluster.path("<b>ü\033]0;\udcff"))
-        self.start(cluster)
+        shown_directory = cluster.path("<b>ü?]0;?")
+        self.start_master_and_settle(cluster)
 
-        self.await_screen(cluster, f"has not been declared by {HOST}:{cluster.path('<b>ü?]0;?')}")
+        self.await_screen(cluster, f"has not been declared by {HOST}:{shown_directory}")
         with Console(cluster) as console:
-            console.wait_for_text(f"{cluster.path('<b>ü?]0;?')} {second.address} up")
+            console.wait_for_text(f"{shown_directory} {second.address} up")
 
         # The second volume declares it too. The master remembers a declaration while its volume is down.
         second.stop()
@@ -162,7 +181,7 @@ class LayoutTest(ClusterTest):
         wait_for("only the running volume has declared encryption to the new master",
                  lambda: declarations() == {first.address: False, second.address: True}, every=0.1)
 
-    def test_a_volume_that_was_added_by_mistake(self):
+    def test_the_status_says_how_to_remove_a_volume_of_another_store(self):
         other = self.new_cluster(volumes=1)
         cluster = self.new_cluster(volumes=1)
         for store in other, cluster:
@@ -170,10 +189,10 @@ class LayoutTest(ClusterTest):
         address = other.names()[0]
         cluster.run_larder("add-volume", address)
 
-        # The status explains the foreign volume once, and the console does not repeat the explanation in a
-        # list.
+        # The volume is "foreign", because it belongs to another store. The status explains that once, and the
+        # console does not repeat the explanation in a list.
         screen = self.await_screen(cluster, address + " foreign", "added by mistake")
-        self.assertEqual(words(screen).count("belongs to store"), 1, screen)
+        self.assertEqual(single_spaced(screen).count("belongs to store"), 1, screen)
         with Console(cluster) as console:
             console.wait_for_text(address + " foreign")
             card = re.search(rb"(?s)>foreign<.*?</details>", console.get().body)[0]

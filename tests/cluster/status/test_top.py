@@ -5,8 +5,10 @@ request that fails to authenticate only "claims" its access key.
 
 Of the access keys, ROOT is an administrator, READER may only read, and ANN may read and write only below
 /home/ann/. Each is a pair of a name and a secret key, which begins with "the-secret". self.s3 acts as ROOT,
-and has already sent one request, which created self.bucket.
+and has already sent one request, which created self.bucket. A shard is a master that owns a share of the
+keys.
 """
+import collections
 import json
 import pathlib
 import re
@@ -30,6 +32,13 @@ PAGE = pathlib.Path(__file__).parents[3] / "tools/manual/larder-access-log.7.md"
 RELEASE_1_4 = "7081097b"
 SECRET = Secret().options  # The options for the cluster secret, which gives full access.
 
+# A row of `larder top`. `received` is the number of bytes that clients have sent.
+Usage = collections.namedtuple("Usage", "requests errors received")
+# A request that fails to authenticate as `account`, and what the access log says about it.
+FailedLogin = collections.namedtuple("FailedLogin", "account claim error reason")
+# A delete of the object `name` that is denied, and the policy and the statement that the access log blames.
+DeniedDelete = collections.namedtuple("DeniedDelete", "account name policy statement")
+
 
 def top(cluster, *args, **options):
     return cluster.run_larder("top", "--json", "--minutes", "60", *args, **options).json()
@@ -46,15 +55,32 @@ def complete_top(cluster, *args):
 
 
 def rows(report, group):
-    """Returns the requests, the errors and the received bytes of each access key or bucket."""
-    return {row["name"]: (row["requests"], row["errors"], row["received"]) for row in report[group]}
+    """Returns the Usage of each name in the group "access_keys" or "buckets", in the report's order."""
+    return {row["name"]: Usage(row["requests"], row["errors"], row["received"]) for row in report[group]}
 
 
 class OneMaster(S3Test):
+    """Each test has its own store, self.cluster, which writes its access log to the directory self.log."""
+
     def setUp(self):
         self.log = self.enterContext(tempfile.TemporaryDirectory())
-        self.cluster = self.start_s3_store(*credentials(self), *SECRET, "--access-log=changes", "--access-log-dir",
-                                           self.log, account=ROOT, volumes=1, volume_options=SECRET)
+        options = [*credentials(self), *SECRET, "--access-log=changes", "--access-log-dir", self.log]
+        self.cluster = self.start_s3_store(*options, account=ROOT, volumes=1, volume_options=SECRET)
+        self.bucket_name = self.bucket.removeprefix("/")
+
+    def native(self, method, path, account, body=None):
+        """Sends a request to the native API."""
+        return fetch(method, self.cluster.master.url + path, body, basic(account))
+
+    def post_form(self, access_key):
+        """Sends a browser's upload form with a wrong signature. Its policy is "{}" in base64."""
+        fields = {"key": "k", "AWSAccessKeyId": access_key, "policy": "e30=", "signature": "x", "file": ""}
+        form = ""
+        for name, value in fields.items():
+            form += f'--b\r\nContent-Disposition: form-data; name="{name}"\r\n\r\n{value}\r\n'
+        form += "--b--\r\n"
+        headers = {"Content-Type": "multipart/form-data; boundary=b"}
+        return self.client(account=None).post(self.bucket, form.encode(), headers)
 
     def run_as_admin(self, *args, **options):
         return self.cluster.run_larder(*args, *SECRET, **options)
@@ -70,95 +96,134 @@ class OneMaster(S3Test):
         request = response.headers.get("x-amz-request-id") or response.headers["larder-request-id"]
         return await_line(self.log, "other", request_id=request, **members)
 
-    def test_failed_authentication(self):
-        key, url = self.bucket + "/k", self.cluster.master.url
+    def test_a_failed_authentication_is_logged_with_its_claim_and_reason(self):
+        key = self.bucket + "/k"
         disabled = self.new_key("retired", "--status", "disabled")
         expired = self.new_key("visitor", "--expires", "2s")
         wait_for("the access key expires", lambda: self.client(expired).get(key).status == 403, every=0.2)
+        access_key, secret_key = READER
+        cases = {
+            "a wrong secret key": FailedLogin(
+                account=("reader", "wrong"), claim="reader",
+                error="SignatureDoesNotMatch", reason="secret key is wrong"),
+            # An unknown access key is cut to four characters, because it may be a secret key.
+            "the access key and the secret key are swapped": FailedLogin(
+                account=(secret_key, access_key), claim="the-...",
+                error="InvalidAccessKeyId", reason="not known"),
+            "a disabled access key": FailedLogin(
+                account=disabled, claim="retired", error="InvalidAccessKeyId", reason="disabled"),
+            "an expired access key": FailedLogin(
+                account=expired, claim="visitor", error="InvalidAccessKeyId", reason="expired"),
+        }
 
-        # Every kind of request is logged with the access key that it claimed, and with the reason for the
-        # refusal. An unknown access key is cut to four characters, because it may be a secret key, as in
-        # the second row, which swaps the two.
-        for account, claim, error, reason in (
-                (("reader", "wrong"), "reader", "SignatureDoesNotMatch", "secret key is wrong"),
-                (READER[::-1], "the-...", "InvalidAccessKeyId", "not known"),
-                (disabled, "retired", "InvalidAccessKeyId", "disabled"),
-                (expired, "visitor", "InvalidAccessKeyId", "expired")):
-            # This is a browser's POST form. Its policy is "{}" in base64.
-            fields = {"key": "k", "AWSAccessKeyId": account[0], "policy": "e30=", "signature": "x",
-                      "file": ""}
-            form = "".join(f'--b\r\nContent-Disposition: form-data; name="{name}"\r\n\r\n{value}\r\n'
-                           for name, value in fields.items()) + "--b--\r\n"
-            posted = self.client(None).post(self.bucket, form.encode(),
-                                            {"Content-Type": "multipart/form-data; boundary=b"})
-            self.await_log_line(posted, claimed_access_key=claim, status=403)
-            for response in (self.client(account).get(key), self.client(account).put(key, b"", expires=60),
-                             fetch("GET", url + key, None, basic(account)),
-                             fetch("GET", url + "/admin/account", None, basic(account))):
-                line = self.await_log_line(response, access_key=None, claimed_access_key=claim, error=error)
-                self.assertIn(reason, line["reason"])
+        for name, case in cases.items():
+            with self.subTest(name, request="a POST form"):
+                claimed_key, _ = case.account
+                self.await_log_line(self.post_form(claimed_key), claimed_access_key=case.claim, status=403)
 
-        # The first client's clock is an hour ahead. In the second request, the slash makes the signature's
-        # credential malformed.
-        self.await_log_line(self.client(READER, skew=3600).get(key), claimed_access_key="reader",
-                            error="RequestTimeTooSkewed")
-        self.await_log_line(self.client(("the-secret/with-a-slash", "x")).get(key),
-                            claimed_access_key="the-...", status=400)
+            responses = {
+                "a signed GET": self.client(case.account).get(key),
+                "a presigned PUT": self.client(case.account).put(key, b"", expires=60),
+                "a native GET": self.native("GET", key, case.account),
+                "an admin page": self.native("GET", "/admin/account", case.account),
+            }
+            for request, response in responses.items():
+                with self.subTest(name, request=request):
+                    line = self.await_log_line(response, access_key=None, claimed_access_key=case.claim,
+                                               error=case.error)
+                    self.assertIn(case.reason, line["reason"])
 
-        # `larder top` shows the claims, reveals no secret key, and does not count a claim as a user.
+        # This client's clock is an hour ahead.
+        response = self.client(READER, skew=3600).get(key)
+        self.await_log_line(response, claimed_access_key="reader", error="RequestTimeTooSkewed")
+
+        # The slash makes the signature's credential malformed.
+        response = self.client(("the-secret/with-a-slash", "x")).get(key)
+        self.await_log_line(response, claimed_access_key="the-...", status=400)
+
+        # `larder top` shows the claims, but does not count a claim as a user.
         shown = self.run_as_admin("top", "--limit", "50").stdout
-        self.assertIn(f"reader (claimed) at 127.0.0.1: GetObject {key[1:]}\n  SignatureDoesNotMatch: ", shown)
-        self.assertNotIn("the-secret", shown + str(lines(self.log)))
+        self.assertIn(f"reader (claimed) at 127.0.0.1: GetObject {self.bucket_name}/k\n"
+                      "  SignatureDoesNotMatch: ", shown)
         self.assertNotIn("reader", rows(top(self.cluster, *SECRET), "access_keys"))
+
+        # None of these requests has revealed a secret key, or was logged as a change.
+        self.assertNotIn("the-secret", shown)
+        self.assertNotIn("the-secret", str(lines(self.log)))
         self.assertEqual([line for line in lines(self.log, "changes") if line["status"] >= 400], [])
 
-    def test_policies(self):
-        arn = f"arn:aws:s3:::{self.bucket[1:]}/"
-        self.expect(self.s3.put(self.bucket, policy(
+    def test_a_denial_is_logged_with_its_policy_and_statement(self):
+        arn = f"arn:aws:s3:::{self.bucket_name}/"
+        bucket_policy = policy(
             statement("s3:DeleteObject", arn + "a", "Deny", Principal="*", Sid="KeepOriginals"),
-            statement("s3:DeleteObject", arn + "b", "Deny", Principal="*")).encode(), policy=""), 204)
-        for name, rule in (("viewing", statement("s3:GetObject", arn + "*")),
-                           ("guarding", statement("s3:*", arn + "c", "Deny", Sid="KeepOut"))):
-            self.run_as_admin("key", "policy", "set", name, file_with(policy(rule)))
+            statement("s3:DeleteObject", arn + "b", "Deny", Principal="*"))
+        self.expect(self.s3.put(self.bucket, bucket_policy.encode(), policy=""), 204)
+
+        viewing = policy(statement("s3:GetObject", arn + "*"))
+        guarding = policy(statement("s3:*", arn + "c", "Deny", Sid="KeepOut"))
+        self.run_as_admin("key", "policy", "set", "viewing", file_with(viewing))
+        self.run_as_admin("key", "policy", "set", "guarding", file_with(guarding))
         gallery = self.new_key("gallery", "--policy", "guarding,viewing")
 
+        cases = {
+            "the access key lacks the permission":
+                DeniedDelete(READER, name="d", policy=None, statement=None),
+            "no policy of the access key allows it":
+                DeniedDelete(gallery, name="d", policy="guarding,viewing", statement=None),
+            "a policy of the access key denies it":
+                DeniedDelete(gallery, name="c", policy="guarding", statement="KeepOut"),
+            "a statement without a Sid is named by its number":
+                DeniedDelete(ROOT, name="b", policy="(bucket policy)", statement="2"),
+            "the bucket's policy denies it":
+                DeniedDelete(ROOT, name="a", policy="(bucket policy)", statement="KeepOriginals"),
+        }
+
         # Each way to delete logs the policy and the statement that denied it, but tells the client neither.
-        # A cause is the policy and the statement's Sid, or its number if it has no Sid.
-        for account, name, cause in ((READER, "d", (None, None)), (gallery, "d", ("guarding,viewing", None)),
-                                     (gallery, "c", ("guarding", "KeepOut")),
-                                     (ROOT, "b", ("(bucket policy)", "2")),
-                                     (ROOT, "a", ("(bucket policy)", "KeepOriginals"))):
-            key, client = f"{self.bucket}/{name}", self.client(account)
-            for response in (client.post(self.bucket, delete_document([name]), delete=""), client.delete(key),
-                             fetch("DELETE", self.cluster.master.url + key, None, basic(account))):
-                line = self.await_log_line(response, access_key=account[0], status=403, error="AccessDenied",
-                                           action="s3:DeleteObject")
-                self.assertEqual((line.get("policy"), line.get("statement")), cause)
-                self.assertNotRegex(f"{response.headers} {response.body}", "KeepO|guarding|s3:Delete")
+        for name, case in cases.items():
+            key = f"{self.bucket}/{case.name}"
+            client = self.client(case.account)
+            access_key, _ = case.account
+            responses = {
+                "DeleteObjects": client.post(self.bucket, delete_document([case.name]), delete=""),
+                "DeleteObject": client.delete(key),
+                "a native DELETE": self.native("DELETE", key, case.account),
+            }
+            for request, response in responses.items():
+                with self.subTest(name, request=request):
+                    line = self.await_log_line(response, access_key=access_key, status=403,
+                                               error="AccessDenied", action="s3:DeleteObject")
+                    self.assertEqual(line.get("policy"), case.policy)
+                    self.assertEqual(line.get("statement"), case.statement)
+                    self.assertNotRegex(f"{response.headers} {response.body}", "KeepO|guarding|s3:Delete")
 
-        # The last line has the same members as the manual's example.
-        sample = json.loads(re.search(r'{"time".*"statement".*', PAGE.read_text())[0])
-        self.assertEqual((list(line), line["reason"]), (list(sample), sample["reason"]))
+        # The last of those lines has the same members and the same reason as the manual's example.
+        example = json.loads(re.search(r'{"time".*"statement".*', PAGE.read_text())[0])
+        self.assertEqual(list(line), list(example))
+        self.assertEqual(line["reason"], example["reason"])
 
-        # The log also names the inline policy of a temporary access key. If no policy is involved, as for
-        # ANN, the client is told the reason.
+        # The log also names the inline policy of a temporary access key.
         session = Session.of(self.s3, Policy=policy(statement("s3:PutObject", arn + "*")))
-        self.await_log_line(session.get(self.bucket + "/d"), action="s3:GetObject", policy="(inline policy)")
-        response = self.client(ANN).get(self.bucket + "/missing")
-        reason = self.await_log_line(response, action="s3:GetObject")["reason"]
-        self.assertEqual(text(response, "Message"), f"Access Denied ({reason})")
+        response = session.get(self.bucket + "/d")
+        self.await_log_line(response, action="s3:GetObject", policy="(inline policy)")
 
+        # If no policy causes the denial, the client is told the reason.
+        response = self.client(ANN).get(self.bucket + "/missing")
+        line = self.await_log_line(response, action="s3:GetObject")
+        self.assertEqual(text(response, "Message"), f"Access Denied ({line['reason']})")
+
+        # `larder top` explains the denials. It counts the three ways to delete "a" together.
         shown = self.run_as_admin("top").stdout
         self.assertIn("/a (3 times)\n  AccessDenied: the bucket's policy denies this request\n"
                       "  Statement KeepOriginals of the bucket's policy denies s3:DeleteObject", shown)
         self.assertIn("No statement of the policies guarding,viewing allows s3:DeleteObject", shown)
 
-    def test_viewing_an_object_is_no_refusal(self):
+    def test_viewing_an_object_is_not_reported_as_a_refusal(self):
         """The console and `larder stat` also ask for locks and settings that may be absent or forbidden."""
         viewer = self.new_key("viewer", "--policy", "readonly")
         console = self.enterContext(Console(self.cluster, "--login"))
+
         for key in self.bucket + "/k", "/No_Bucket/k":
-            self.expect(fetch("PUT", self.cluster.master.url + key, b"v", basic(ROOT)), 201)
+            self.expect(self.native("PUT", key, ROOT, body=b"v"), 201)
             self.run_as_admin("stat", key)
             for account in ROOT, READER, viewer:
                 self.expect(User(console, *account).get("/object?key=" + key), 200)
@@ -169,9 +234,9 @@ class OneMaster(S3Test):
         self.assertEqual({row["errors"] for row in report["buckets"]}, {0})
         self.assertNotIn("event=refused", self.cluster.master.log_text())
 
-    def test_the_commands_of_an_ordinary_access_key_are_no_refusal(self):
-        writer = self.new_key("writer", "--bucket", self.bucket[1:])
-        env = {"LARDER_ACCESS_KEY": writer[0], "LARDER_SECRET_KEY": writer[1], "LARDER_CONFIG_DIR": ""}
+    def test_the_commands_of_an_ordinary_access_key_are_not_reported_as_refusals(self):
+        access_key, secret_key = self.new_key("writer", "--bucket", self.bucket_name)
+        env = {"LARDER_ACCESS_KEY": access_key, "LARDER_SECRET_KEY": secret_key, "LARDER_CONFIG_DIR": ""}
 
         for args in (["put", self.bucket + "/k"], ["ls", "-l", self.bucket + "/"], ["du", self.bucket],
                      ["uploads"]):
@@ -184,76 +249,119 @@ class OneMaster(S3Test):
     def test_a_denied_lookup_stays_in_the_access_log(self):
         """The console looks up locks at /admin/buckets. `larder top` leaves out ANN's denied lookup there,
         but shows the one without an access key and the one through S3."""
-        url = f"{self.cluster.master.url}/admin/buckets{self.bucket}/k?retention"
-        self.await_log_line(fetch("GET", url, None, basic(ANN)), status=403, access_key=ANN[0])
+        path = f"/admin/buckets{self.bucket}/k?retention"
 
-        for response in fetch("GET", url), self.client(ANN).get(self.bucket + "/k", retention=""):
-            self.await_log_line(response, status=403)
+        as_the_console_does = self.native("GET", path, ANN)
+        anonymous = fetch("GET", self.cluster.master.url + path)
+        through_s3 = self.client(ANN).get(self.bucket + "/k", retention="")
+
+        self.await_log_line(as_the_console_does, status=403, access_key="ann")
+        self.await_log_line(anonymous, status=403)
+        self.await_log_line(through_s3, status=403)
         self.assertEqual(len(complete_top(self.cluster, *SECRET)["refusals"]), 2)
 
-    def test_invalid_and_unsupported_requests(self):
+    def assert_logged_and_shown(self, response, status, reason):
+        line = self.await_log_line(response, status=status)
+        self.assertIn(reason, line["reason"])
+        self.assertIn(reason, self.run_as_admin("top").stdout)
+
+    def test_invalid_and_unsupported_requests_are_reported_with_their_reasons(self):
         key = self.bucket + "/k"
-        for response, status, reason in (
-                (self.s3.get(key, partNumber=0), 400, "partNumber"),
-                (self.s3.get(self.bucket, inventory=""), 501, "'inventory'"),
-                (fetch("DELETE", self.cluster.master.url + key + "?unlnk", None, basic(ROOT)), 400, "unlnk")):
-            self.assertIn(reason, self.await_log_line(response, status=status)["reason"])
-            self.assertIn(reason, self.run_as_admin("top").stdout)
 
-        # `larder top` merges the same refusal for different objects into one entry.
-        for name in "abb":
-            self.await_log_line(self.s3.delete(f"{self.bucket}/{name}", {"x-amz-invented": "1"}), status=501)
-        finished = self.run_as_admin("top")
-        self.assertIn("/b and other objects (3 refusals in all)\n  NotImplemented: ", finished.stdout)
+        invalid_number = self.s3.get(key, partNumber=0)
+        self.assert_logged_and_shown(invalid_number, status=400, reason="partNumber")
 
-    def test_counts(self):
-        url = self.cluster.master.url
-        bucket = self.bucket[1:]
+        unsupported = self.s3.get(self.bucket, inventory="")
+        self.assert_logged_and_shown(unsupported, status=501, reason="'inventory'")
+
+        misspelt_query = self.native("DELETE", key + "?unlnk", ROOT)
+        self.assert_logged_and_shown(misspelt_query, status=400, reason="unlnk")
+
+        # `larder top` merges the same refusal for different objects into one entry, without those above.
+        for name in ("a", "b", "b"):
+            response = self.s3.delete(f"{self.bucket}/{name}", {"x-amz-invented": "1"})
+            self.await_log_line(response, status=501)
+        shown = self.run_as_admin("top").stdout
+        self.assertIn("/b and other objects (3 refusals in all)\n  NotImplemented: ", shown)
+
+    def send_sample_traffic(self):
+        """Sends 12 requests. With the creation of the bucket, ROOT has then sent 5, and READER 7."""
+        key = self.bucket + "/k"
         reader = self.client(READER)
-        self.ok(self.s3.put(self.bucket + "/k", bytes(5000)))
-        self.expect(fetch("PUT", url + "/n%61tive/k", b"123", basic(ROOT)), 201)
-        for _ in range(3):
-            self.ok(reader.get(self.bucket + "/k"))
-        self.ok(fetch("GET", url + self.bucket + "/k", None, basic(READER)))
-        self.expect(reader.get(self.bucket + "/missing"), 404)
-        self.expect(self.client(("<i>", "x")).get(self.bucket + "/k"), 403)
-        self.expect(reader.get("/invented/k"), 404)
-        self.ok(fetch("GET", url + "/invented/?list", None, basic(READER)))
-        self.expect(self.s3.delete("/invented/k"), 404)
-        self.expect(fetch("DELETE", url + "/invented/k", None, basic(ROOT)), 404)
 
-        # A missing object is no error, and a bucket that does not exist gets no row.
-        # The figures are (requests, errors, bytes received). Root's errors are its two DELETEs.
+        # ROOT uploads 5000 bytes to self.bucket, and 3 to the bucket "native", whose name is escaped here.
+        self.ok(self.s3.put(key, bytes(5000)))
+        self.expect(self.native("PUT", "/n%61tive/k", ROOT, body=b"123"), 201)
+
+        # READER sends five requests to self.bucket, and the unknown access key "<i>" sends one.
+        for _ in range(3):
+            self.ok(reader.get(key))
+        self.ok(self.native("GET", key, READER))
+        self.expect(reader.get(self.bucket + "/missing"), 404)
+        self.expect(self.client(("<i>", "x")).get(key), 403)
+
+        # READER and ROOT each send two requests to a bucket that does not exist.
+        self.expect(reader.get("/invented/k"), 404)
+        self.ok(self.native("GET", "/invented/?list", READER))
+        self.expect(self.s3.delete("/invented/k"), 404)
+        self.expect(self.native("DELETE", "/invented/k", ROOT), 404)
+
+    def test_top_counts_the_requests_of_each_access_key_and_bucket(self):
+        self.send_sample_traffic()
+
+        # Reading a missing object is no error. Root's errors are its two DELETEs.
         report = top(self.cluster, *SECRET)
-        self.assertEqual(list(rows(report, "access_keys").items()),
-                         [("reader", (7, 0, 0)), ("root", (5, 2, 5003)), ("(not authenticated)", (1, 1, 0))])
-        self.assertEqual(rows(report, "buckets"),
-                         {bucket: (8, 1, 5000), "native": (1, 0, 3), "(all others)": (4, 2, 0)})
-        # With room for only one row, the other 7 + 1 requests are summed up as "(all others)".
+        self.assertEqual(list(rows(report, "access_keys").items()), [
+            ("reader", Usage(requests=7, errors=0, received=0)),
+            ("root", Usage(requests=5, errors=2, received=5000 + 3)),
+            ("(not authenticated)", Usage(requests=1, errors=1, received=0))])
+
+        # A bucket that does not exist gets no row of its own.
+        self.assertEqual(rows(report, "buckets"), {
+            self.bucket_name: Usage(requests=8, errors=1, received=5000),
+            "native": Usage(requests=1, errors=0, received=3),
+            "(all others)": Usage(requests=4, errors=2, received=0)})
+
+        # With only one row, the other 7 + 1 requests are summed up as "(all others)". The columns are the
+        # requests, the errors, the bytes received and the bytes sent.
         finished = self.run_as_admin("top", "--sort", "received", "-n", "1")
         self.assertRegex(finished.stdout,
                          r"ACCESS KEY\n +5 +2 +4\.9K +\d+B  root\n +8 +1 +0B +1[56]K  \(all others\)\n\n")
 
-        # The metrics name buckets, but no access keys.
-        metrics = self.ok(fetch("GET", url + "/admin/metrics", None, basic(ROOT))).body.decode()
-        self.assertIn(f'\nlarder_bucket_requests_total{{bucket="{bucket}"}} 8\n', metrics)
+        # The metrics have the same count. They name existing buckets, but no access keys.
+        metrics = self.ok(self.native("GET", "/admin/metrics", ROOT)).body.decode()
+        self.assertIn(f'\nlarder_bucket_requests_total{{bucket="{self.bucket_name}"}} 8\n', metrics)
         self.assertNotRegex(metrics, '"reader"|invented')
 
-        # Only an administrator of the whole store sees the traffic.
-        local_admin = self.new_key("local", "--permissions", "admin", "--bucket", bucket)
-        with Console(self.cluster, "--login", *SECRET) as console:
-            page = User(console, *ROOT).get("/traffic")
-            # "v-60" draws a bar of the graph's full height. The claimed name "<i>" must not become HTML.
-            self.assertRegex(page.body.decode(), r"(?s)<svg.* v-60.*<td>reader<td>7<td>0")
-            self.assertNotIn(b"<i>", page.body)
-            self.assertIn("InvalidAccessKeyId", text_of(page))
-            self.assertNotIn(b"reader", User(console, *local_admin).get("/").body)
-            self.assertIn("denied access", text_of(User(console, *local_admin).get("/traffic")))
+    def test_the_console_shows_the_traffic_only_to_an_administrator_of_the_whole_store(self):
+        self.send_sample_traffic()
+        bucket_admin = self.new_key("local", "--permissions", "admin", "--bucket", self.bucket_name)
+        console = self.enterContext(Console(self.cluster, "--login", *SECRET))
 
-        for account in READER, local_admin, self.new_key("prometheus", "--permissions", "metrics"):
-            self.expect(fetch("GET", url + "/admin/traffic?part", None, basic(account)), 403)
-        # A report covers at most 60 minutes.
-        self.expect(fetch("GET", url + "/admin/traffic?minutes=61", None, basic(ROOT)), 400)
+        # "v-60" draws a bar of the graph's full height. The claimed name "<i>" must not become HTML.
+        page = User(console, *ROOT).get("/traffic")
+        self.assertRegex(page.body.decode(), r"(?s)<svg.* v-60.*<td>reader<td>7<td>0")
+        self.assertNotIn(b"<i>", page.body)
+        self.assertIn("InvalidAccessKeyId", text_of(page))
+
+        overview = User(console, *bucket_admin).get("/")
+        self.assertNotIn(b"reader", overview.body)
+        refusal = User(console, *bucket_admin).get("/traffic")
+        self.assertIn("denied access", text_of(refusal))
+
+    def test_the_master_reports_its_traffic_only_to_an_administrator_of_the_whole_store(self):
+        accounts = {
+            "a reader": READER,
+            "a bucket's admin": self.new_key("local", "--permissions", "admin", "--bucket", self.bucket_name),
+            "a reader of metrics": self.new_key("prometheus", "--permissions", "metrics"),
+        }
+
+        for name, account in accounts.items():
+            with self.subTest(name):
+                self.expect(self.native("GET", "/admin/traffic?part", account), 403)
+
+    def test_a_report_covers_at_most_60_minutes(self):
+        self.expect(self.native("GET", "/admin/traffic?minutes=61", ROOT), 400)
 
 
 class Followers(DepositTest):
@@ -270,23 +378,30 @@ class Followers(DepositTest):
         self.ok(ann.put("/home/ann/deposited", BODY))
         self.ok(ann.get("/home/ann/forwarded"))
         self.expect(ann.delete("/home/bob"), 403)
-        for query in "", "?redirect":
-            self.expect(fetch("PUT", f"{self.follower.url}/home/native{len(query)}{query}", b"22"), 201)
+        self.expect(fetch("PUT", self.follower.url + "/home/native0", b"22"), 201)
+        self.expect(fetch("PUT", self.follower.url + "/home/native9?redirect", b"22"), 201)
+
+        # The bucket's requests are its creation, ann's four, and the two native PUTs of 2 bytes each.
+        ann_usage = Usage(requests=4, errors=1, received=1 + len(BODY))
+        bucket_usage = Usage(requests=1 + 4 + 2, errors=1, received=ann_usage.received + 2 * 2)
 
         # A master counts a request only after it has sent the response.
         wait_for("all requests are counted",
-                 lambda: rows(complete_top(cluster), "buckets")["home"][0] >= 7, every=0.2)
+                 lambda: rows(complete_top(cluster), "buckets")["home"].requests >= bucket_usage.requests,
+                 every=0.2)
 
-        # The bucket's 7 requests are its creation, ann's four, and the two native PUTs of 2 bytes each.
+        # Each master reports the requests of all masters, but has only its own in its metrics.
         for master in cluster.masters:
             report = complete_top(cluster, "-m", master.url)
-            self.assertEqual(rows(report, "access_keys")["ann"], (4, 1, 1 + len(BODY)))
-            self.assertEqual(rows(report, "buckets")["home"], (7, 1, 5 + len(BODY)))
-            self.assertEqual([(refusal["count"], refusal["action"]) for refusal in report["refusals"]
-                              if refusal.get("access_key") == "ann"], [(1, "s3:DeleteObject")])
+            self.assertEqual(rows(report, "access_keys")["ann"], ann_usage)
+            self.assertEqual(rows(report, "buckets")["home"], bucket_usage)
+            [refusal] = [entry for entry in report["refusals"] if entry.get("access_key") == "ann"]
+            self.assertEqual(refusal["count"], 1)
+            self.assertEqual(refusal["action"], "s3:DeleteObject")
         name = 'larder_bucket_requests_total{bucket="home"}'
-        self.assertEqual(sum(metric(master, name) for master in cluster.masters), 7)
+        self.assertEqual(sum(metric(master, name) for master in cluster.masters), bucket_usage.requests)
 
+        # The report says whose requests it lacks.
         self.follower.stop()
         wait_for("the follower has left", lambda: len(cluster.state(self.leader)["members"]) == 1)
         incomplete = cluster.run_larder("top", "-m", self.leader.url, exit_status=1)
@@ -300,17 +415,23 @@ class Sharded(S3Test, ShardsTest):
         store = self.new_store(Guarded, **with_endpoint(*shared, volumes=1, volume_options=SECRET))
         self.use_new_bucket(store.master, account=ROOT)
         other = store.join([*shared, "--s3", str(free_port())])
-        for key in (store.key_of(master, self.bucket + "/k") for master in (store.master, other)):
+
+        # All requests go to the first shard, even if the other shard owns the key.
+        for master in store.master, other:
+            key = store.key_of(master, prefix=self.bucket + "/k")
             self.ok(self.s3.put(key, b"1234"))
             self.ok(self.s3.get(key))
-            self.ok(fetch("GET", store.master.url + key, None, basic(READER)))
+            self.ok(fetch("GET", store.master.url + key, headers=basic(READER)))
         self.ok(self.s3.get(self.bucket))
-        self.ok(fetch("GET", f"{store.master.url}{self.bucket}/?list", None, basic(READER)))
+        self.ok(fetch("GET", f"{store.master.url}{self.bucket}/?list", headers=basic(READER)))
+
         # Root has created and listed the bucket, and has written and read 4 bytes on each shard. The reader
         # has sent two GETs and a listing.
         for master in store.master, other:
-            self.assertEqual(rows(complete_top(store, "-m", master.url, *SECRET), "access_keys"),
-                             {"root": (6, 0, 8), "reader": (3, 0, 0)})
+            report = complete_top(store, "-m", master.url, *SECRET)
+            self.assertEqual(rows(report, "access_keys"), {
+                "root": Usage(requests=6, errors=0, received=2 * 4),
+                "reader": Usage(requests=3, errors=0, received=0)})
 
     def test_a_master_of_1_4_0_is_named(self):
         store = self.new_store(volumes=1)
@@ -318,6 +439,7 @@ class Sharded(S3Test, ShardsTest):
         old.argv = from_release(build_release(RELEASE_1_4), old.argv)
         old.start()
         store.wait_settled()
+
         why = "its release does not count requests; upgrade it"
         self.assertEqual(top(store, exit_status=1)["missing"], [{"master": old.address, "why": why}])
         self.assertIn("does not count requests", store.run_larder("top", "-m", old.url, exit_status=1).stderr)
