@@ -25,8 +25,8 @@ from supervised import LARDER, Endpoint, ServerTest, objects, wipe
 from waiting import wait_for
 
 ROOT = ("root", "root-password")
-VARIABLES = [f"LARDER_ROOT_USER={ROOT[0]}", f"LARDER_ROOT_PASSWORD={ROOT[1]}", "LARDER_BUCKETS=photos"]
-MINIO_VARIABLES = [f"MINIO_ROOT_USER={ROOT[0]}", f"MINIO_ROOT_PASSWORD={ROOT[1]}", "LARDER_BUCKETS=photos"]
+VARIABLES = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=root-password", "LARDER_BUCKETS=photos"]
+MINIO_VARIABLES = ["MINIO_ROOT_USER=root", "MINIO_ROOT_PASSWORD=root-password", "LARDER_BUCKETS=photos"]
 S3_URL = "https://s3.example"
 # The settings that a store gets, by their path and their S3 subresource.
 DOCUMENTS = {
@@ -51,6 +51,7 @@ class EarlierStore:
         return machine.run_larder(*args, programs=os.path.dirname(machine.program), **options)
 
     def add_key(self, machine, name, *options):
+        """Returns the new access key and its secret key."""
         output = self.run_earlier_larder(machine, "key", "add", name, "--json", *options).stdout
         [line] = [line for line in output.splitlines() if line.startswith("{")]
         return name, json.loads(line)["secret_key"]
@@ -63,15 +64,21 @@ class EarlierStore:
         wait_for(f"the access key {account[0]} gets {status}", has_status, every=0.1, ignoring=OSError)
 
     def populate(self, machine):
-        self.kept, self.removed = self.add_key(machine, "kept"), self.add_key(machine, "removed")
+        """Fills the store, and remembers in `kept`, `removed`, `versions` and `documents` what
+        assert_populated() expects."""
+        self.kept = self.add_key(machine, "kept")
+        self.removed = self.add_key(machine, "removed")
         self.await_key(machine, self.removed, 200)
         self.run_earlier_larder(machine, "key", "remove", "removed")
         self.await_key(machine, self.removed, 403)
 
         s3 = Endpoint(machine.settings["s3"], ROOT)
         self.patiently(lambda: versioning(s3, "/photos"), 200)
-        self.versions = {self.expect(s3.put("/photos/held", body), 200).headers["x-amz-version-id"]: body
-                         for body in (b"old", b"new")}
+        self.versions = {}
+        for body in b"old", b"new":
+            response = self.expect(s3.put("/photos/held", body), 200)
+            self.versions[response.headers["x-amz-version-id"]] = body
+
         for (path, name), body in DOCUMENTS.items():
             self.expect(s3.put(path, body, **{name: ""}), 200)
         self.documents = self.read_documents(s3)
@@ -81,8 +88,10 @@ class EarlierStore:
                 for path, name in DOCUMENTS]
 
     def assert_populated(self, machine):
-        for account, status in (ROOT, 200), (self.kept, 200), (self.removed, 403):
-            self.await_key(machine, account, status)
+        self.await_key(machine, ROOT, 200)
+        self.await_key(machine, self.kept, 200)
+        self.await_key(machine, self.removed, 403)
+
         s3 = Endpoint(machine.settings["s3"], ROOT)
         self.assertEqual(self.read_documents(s3), self.documents)
         for version, body in self.versions.items():
@@ -90,13 +99,14 @@ class EarlierStore:
             self.assertEqual(response.body, body)
 
         # The legal hold still protects the latest version.
-        self.patiently(lambda: s3.delete("/photos/held", versionId=list(self.versions)[-1]), 403)
+        latest = list(self.versions)[-1]
+        self.patiently(lambda: s3.delete("/photos/held", versionId=latest), 403)
 
 
 class OneMachine(EarlierStore, ServerTest):
     EARLIER = "86706ca"  # release 0.1.0
 
-    def test_directories(self):
+    def test_a_store_keeps_its_objects_settings_and_root_key(self):
         store = self.local_machine()
         self.use_earlier(store)
         store.start("a", "b", "--state-file", "has-store", "--zone", "cellar", env=VARIABLES)
@@ -108,6 +118,8 @@ class OneMachine(EarlierStore, ServerTest):
         store.program = LARDER
         # The earlier release's state file still keeps an empty directory from becoming a new store.
         self.assert_refused(store, ["c", "--state-file", "has-store"], "this machine has had a store")
+
+        # The store opens intact, even with its disks in another order.
         store.start("b", "a", "--state-file", "has-store")
         self.assert_populated(store)
         self.assert_readable(store, stored)
@@ -125,9 +137,9 @@ class OneMachine(EarlierStore, ServerTest):
 class NotifyingMachine(EarlierStore, ServerTest):
     EARLIER = "48906a19"  # release 1.1.0
 
-    def test_events_access_keys_and_access_log(self):
-        # The webhook responds with 503 until the upgrade.
-        receiver, store = Receiver(self, 503), self.local_machine()
+    def test_queued_events_sessions_and_the_access_log_survive(self):
+        receiver = Receiver(self, 503)  # The webhook responds with 503 until the upgrade.
+        store = self.local_machine()
         store.env = [f"MINIO_NOTIFY_WEBHOOK_ENDPOINT_APP={receiver.url}",
                      "MINIO_NOTIFY_WEBHOOK_AUTH_TOKEN_APP=token"]
 
@@ -147,11 +159,14 @@ class NotifyingMachine(EarlierStore, ServerTest):
         log = store.home / "access-log"
         await_line(log, "changes", operation="DeleteObject", object="new/a")
         store.stop()
-        logged, targets = lines(log, "changes"), (store.home / "minio-webhooks").read_text()
+        logged = lines(log, "changes")
+        targets = (store.home / "minio-webhooks").read_text()
 
         # After the upgrade, the webhook and its rules are the same.
-        store.program, receiver.status = LARDER, 200
-        self.assertNotIn("are ignored", store.start("a", env=MINIO_VARIABLES))
+        store.program = LARDER
+        receiver.status = 200
+        banner = store.start("a", env=MINIO_VARIABLES)
+        self.assertNotIn("are ignored", banner)
         self.assert_populated(store)
         self.assertEqual((store.home / "minio-webhooks").read_text(), targets)
         self.assertEqual(self.expect(s3.get("/photos", notification=""), 200).body, rules)
@@ -161,12 +176,15 @@ class NotifyingMachine(EarlierStore, ServerTest):
         events = receiver.wait(3)
         self.assertEqual([event.name for event in events],
                          ["ObjectCreated:Put", "ObjectRemoved:DeleteMarkerCreated", "ObjectCreated:Put"])
+        queued_put, queued_delete, new_put = events
+        self.assertLess(queued_delete.sequencer, new_put.sequencer)
+        self.assertEqual(queued_put.headers["authorization"], "Bearer token")
+
         # Apart from the members that the current release adds, the first event equals the refused one.
         for added in ("userIdentity", "requestParameters", "responseElements", "source"):
-            del events[0].record[added]
-        del events[0].record["s3"]["bucket"]["ownerIdentity"]
-        self.assertEqual((events[0].json, events[0].headers["authorization"]), (refused.json, "Bearer token"))
-        self.assertLess(events[1].sequencer, events[2].sequencer)
+            del queued_put.record[added]
+        del queued_put.record["s3"]["bucket"]["ownerIdentity"]
+        self.assertEqual(queued_put.json, refused.json)
 
         # The access log continues.
         wait_for("the access log grows", lambda: len(lines(log, "changes")) > len(logged), ignoring=OSError)
@@ -177,15 +195,18 @@ class NotifyingMachine(EarlierStore, ServerTest):
         token = {"x-amz-security-token": session.token}
         self.assertEqual(self.expect(temporary.get("/photos/new/a", token), 200).body, b"upgraded")
         self.expect(temporary.get("/photos/held", token), 403)
-        for path, status in ("/admin/metrics", 200), ("/photos/held", 403):
-            self.expect(fetch("GET", store.url + path, None, basic(":".join(scraper))), status)
+        as_scraper = basic(":".join(scraper))
+        self.expect(fetch("GET", store.url + "/admin/metrics", headers=as_scraper), 200)
+        self.expect(fetch("GET", store.url + "/photos/held", headers=as_scraper), 403)
 
 
 class CodedMachine(EarlierStore, ServerTest):
     EARLIER = "bcd1197c"  # release 1.3.0
 
-    def test_the_code_key_policies_and_minios_options(self):
-        store, origin, large = self.local_machine(), "https://app.example", content("large")
+    def test_the_erasure_code_key_policies_and_minios_options_survive(self):
+        store = self.local_machine()
+        origin = "https://app.example"
+        large = content("large")
         store.env = [*MINIO_VARIABLES, f"MINIO_API_CORS_ALLOW_ORIGIN={origin}"]
         store.more["master"] = ["--erasure-pause=0"]
         (store / "policy.json").write_text(policy(statement("s3:*", "arn:aws:s3:::photos/ann/*"),
@@ -201,6 +222,11 @@ class CodedMachine(EarlierStore, ServerTest):
             wait_for(f"{key} is converted", lambda: recorded_labels(key) == labels_of("2+1"),
                      every=0.1, ignoring=OSError)
 
+        def preflight_status(asking_origin):
+            headers = {"Origin": asking_origin, "Access-Control-Request-Method": "PUT"}
+            return fetch("OPTIONS", store.settings["s3"] + "/photos/a", headers=headers).status
+
+        # The earlier release gets a policy, an access key with a child, and an erasure-coded object.
         self.use_earlier(store)
         store.start("a", "b", "c", "--erasure", "2+1")
         self.run_earlier_larder(store, "key", "policy", "set", "home", store / "policy.json")
@@ -211,7 +237,8 @@ class CodedMachine(EarlierStore, ServerTest):
         store.stop()
 
         store.program = LARDER
-        self.assertNotIn("ignored", store.start("a", "b", "c"))
+        banner = store.start("a", "b", "c")
+        self.assertNotIn("ignored", banner)
         self.assert_populated(store)
 
         # The policy still applies to the access key and to its child.
@@ -223,10 +250,8 @@ class CodedMachine(EarlierStore, ServerTest):
             self.expect(s3.get("/photos/held"), 403)
 
         # MinIO's variable for CORS still applies, and new objects are still coded.
-        for asking, is_allowed in (origin, True), ("https://other.example", False):
-            preflight = fetch("OPTIONS", store.settings["s3"] + "/photos/a", None,
-                              {"Origin": asking, "Access-Control-Request-Method": "PUT"})
-            self.assertEqual(preflight.status == 200, is_allowed, asking)
+        self.assertEqual(preflight_status(origin), 200)
+        self.assertNotEqual(preflight_status("https://other.example"), 200)
         put_and_await_fragments("/photos/later")
         store.run_larder("verify", "--deep")
 
@@ -237,7 +262,8 @@ class ThreeMachines(EarlierStore, FailoverTest):
     @contextlib.contextmanager
     def writing(self, machine):
         """Writes through the machine meanwhile, and adds the acknowledged objects to `stored`."""
-        done, written = threading.Event(), {}
+        done = threading.Event()
+        written = {}
 
         def write():
             for number in itertools.count():
@@ -247,6 +273,7 @@ class ThreeMachines(EarlierStore, FailoverTest):
                         written[key] = key.encode()
                 if done.wait(0.2):
                     return
+
         thread = threading.Thread(target=write)
         thread.start()
         try:
@@ -256,16 +283,21 @@ class ThreeMachines(EarlierStore, FailoverTest):
             thread.join()
         self.stored |= written
 
-    def test_one_machine_at_a_time(self):
-        first, second, third = machines = self.new_hosts(3)
+    def test_a_cluster_serves_while_it_is_upgraded_one_machine_at_a_time(self):
+        machines = self.new_hosts(3)
+        first, second, third = machines
         self.use_earlier(*machines)
-        first.env, first.more["master"] = VARIABLES, ["--repair-share=50"]
+        first.env = VARIABLES
+        first.more["master"] = ["--repair-share=50"]  # This is a line for the master's configuration file.
         self.start_cluster(*machines)
         self.populate(second)
-        first.env, first.more["master"] = [], []
+
+        # The roster has taken over the master's option, so later starts need no settings.
+        first.env = []
+        first.more["master"] = []
         before = roster(first)
-        # Format 2 marks the record of a machine in a cluster. The roster has taken over the master's option.
-        self.assertEqual((first.record()["format"], before["options"]["repair-share"]), (2, "50"))
+        self.assertEqual(before["options"]["repair-share"], "50")
+        self.assertEqual(first.record()["format"], 2)  # This marks the record of a machine in a cluster.
         seats = [machine.record()["seat"] for machine in machines]
 
         # Each machine is upgraded while clients write through another one.
@@ -316,8 +348,9 @@ class OffsiteReleaseMachines(EncryptingMachines):
 class ListedMachines(EarlierStore, FailoverTest):
     EARLIER = "48906a19"  # release 1.1.0
 
-    def test_a_cluster_that_was_created_with_a_list_of_machines(self):
-        first, second, third = machines = self.new_hosts(3)
+    def test_a_cluster_that_was_created_with_a_list_of_machines_keeps_its_identity(self):
+        machines = self.new_hosts(3)
+        first, second, third = machines
         self.use_earlier(*machines)
         command = ["a", "--secret", "secret", "--machines", ",".join(machine.host for machine in machines)]
         for machine in machines:
@@ -329,20 +362,28 @@ class ListedMachines(EarlierStore, FailoverTest):
         self.await_cluster(*machines)
         self.stored = self.fill(first, objects(3))
         before = roster(first)
-        self.assertEqual((before["minio_root"], before["options"]["s3-url"]), (True, S3_URL))
+        self.assertTrue(before["minio_root"])  # The store was created with MinIO's variables.
+        self.assertEqual(before["options"]["s3-url"], S3_URL)
 
-        # The second machine has lost its disk, so it must derive the same CA from the cluster secret as the
-        # earlier release did. The third machine stays on that release.
-        for machine in first, second:
-            machine.stop()
-            if machine is second:
-                wipe(machine / "a")
+        def start_upgraded_and_check(machine):
             machine.program = LARDER
-            self.assertNotIn("was not created with", machine.start(*command))
+            banner = machine.start(*command)
+            self.assertNotIn("was not created with", banner)
             self.await_cluster(*machines)
             self.await_key(machine, ROOT, 200)
             self.assert_serves(machine)
             self.assertIn(S3_URL + "/photos/0?", machine.run_larder("share", "/photos/0").stdout)
             for name in "store", "log", "minio_root", "options", "replicas":
                 self.assertEqual(roster(machine)[name], before[name])
+
+        first.stop()
+        start_upgraded_and_check(first)
+
+        # The second machine has lost its disk, so it must derive the same CA from the cluster secret as the
+        # earlier release did.
+        second.stop()
+        wipe(second / "a")
+        start_upgraded_and_check(second)
+
+        # The third machine stays on the earlier release.
         self.assert_serves(third)

@@ -10,52 +10,66 @@ import os
 import pathlib
 import random
 import re
+from typing import NamedTuple
 
 from harness import seed
 from supervised import ServerTest
 
+class Option(NamedTuple):
+    servers: list  # The servers that have the option.
+    values: list  # The values to draw from.
+
+
 ROOT = ["MINIO_ROOT_USER=root", "MINIO_ROOT_PASSWORD=the-root-password"]
-FLAG = ("true", "false")
-# The servers that have each option, and the values to draw from.
+FLAG = ["true", "false"]
 OPTIONS = {
-    "access-log": ("master", ("off", "all")),
-    "access-log-dir": ("master", ("log1", "log2")),
-    "client-keys": ("master", FLAG),
-    "encrypted-disks": ("volume", FLAG),
-    "erasure": ("master", ("2+1", "off")),
-    "log-level": ("master volume", ("warn", "error")),
-    "overwrite": ("master", FLAG),
-    "relay": ("master", FLAG),
-    "replicas": ("master", ("1",)),
-    "s3-url": ("master", ("https://one.example", "https://two.example")),
-    "trusted-proxy": ("master", ("192.0.2.1", "192.0.2.2,192.0.2.3", "")),
-    "wake-hours": ("master volume", ("1-2", "3-4", "")),
-    "zone": ("volume", ("rack1", "rack2")),
+    "access-log": Option(servers=["master"], values=["off", "all"]),
+    "access-log-dir": Option(servers=["master"], values=["log1", "log2"]),
+    "client-keys": Option(servers=["master"], values=FLAG),
+    "encrypted-disks": Option(servers=["volume"], values=FLAG),
+    "erasure": Option(servers=["master"], values=["2+1", "off"]),
+    "log-level": Option(servers=["master", "volume"], values=["warn", "error"]),
+    "overwrite": Option(servers=["master"], values=FLAG),
+    "relay": Option(servers=["master"], values=FLAG),
+    "replicas": Option(servers=["master"], values=["1"]),
+    "s3-url": Option(servers=["master"], values=["https://one.example", "https://two.example"]),
+    "trusted-proxy": Option(servers=["master"], values=["192.0.2.1", "192.0.2.2,192.0.2.3", ""]),
+    "wake-hours": Option(servers=["master", "volume"], values=["1-2", "3-4", ""]),
+    "zone": Option(servers=["volume"], values=["rack1", "rack2"]),
 }
-# The same for options that `larder server` accepts only in files.
+# `larder server` accepts these options only in files.
 OPTIONS_OF_FILES = {
-    "cache": ("master", ("8M", "9M")),
-    "cors": ("master", ("https://a.example", "https://b.example,https://c.example", "")),
-    "down-after": ("master", ("10m", "20m")),
-    "max-value": ("master volume", ("1G", "2G")),
-    "md5sum": ("master", FLAG),
-    "protect": ("master", FLAG),
-    "reserve": ("master volume", ("1M", "2M")),
-    "s3-domain": ("master", ("one.example", "two.example")),
-    "threads": ("master volume", ("1", "2")),
+    "cache": Option(servers=["master"], values=["8M", "9M"]),
+    "cors": Option(servers=["master"],
+                   values=["https://a.example", "https://b.example,https://c.example", ""]),
+    "down-after": Option(servers=["master"], values=["10m", "20m"]),
+    "max-value": Option(servers=["master", "volume"], values=["1G", "2G"]),
+    "md5sum": Option(servers=["master"], values=FLAG),
+    "protect": Option(servers=["master"], values=FLAG),
+    "reserve": Option(servers=["master", "volume"], values=["1M", "2M"]),
+    "s3-domain": Option(servers=["master"], values=["one.example", "two.example"]),
+    "threads": Option(servers=["master", "volume"], values=["1", "2"]),
 }
-VARIABLES = {"LARDER_CLIENT_KEYS": ("on", "off"), "LARDER_ENCRYPTED_DISKS": ("on", "off"),
-             "MINIO_API_CORS_ALLOW_ORIGIN": ("https://d.example",), "MINIO_DOMAIN": ("three.example",),
-             "MINIO_SERVER_URL": ("https://three.example",)}
+ALL_OPTIONS = OPTIONS | OPTIONS_OF_FILES
+VARIABLES = {
+    "LARDER_CLIENT_KEYS": ["on", "off"],
+    "LARDER_ENCRYPTED_DISKS": ["on", "off"],
+    "MINIO_API_CORS_ALLOW_ORIGIN": ["https://d.example"],
+    "MINIO_DOMAIN": ["three.example"],
+    "MINIO_SERVER_URL": ["https://three.example"],
+}
 
 
 def draw_sources(rng):
     """Returns a list of NAME=VALUE for each source."""
     sources = {name: [] for name in ("arguments", "config", "master", "volume")}
-    for name, (servers, values) in (OPTIONS | OPTIONS_OF_FILES).items():
-        for source in ["config", *servers.split(), *["arguments"] * (name in OPTIONS)]:
+    for name, option in ALL_OPTIONS.items():
+        possible_sources = ["config", *option.servers]
+        if name in OPTIONS:
+            possible_sources.append("arguments")
+        for source in possible_sources:
             if rng.random() < 0.25:
-                sources[source].append(f"{name}={rng.choice(values)}")
+                sources[source].append(f"{name}={rng.choice(option.values)}")
 
     sources["variables"] = [f"{name}={rng.choice(values)}"
                             for name, values in VARIABLES.items() if rng.random() < 0.4]
@@ -63,6 +77,7 @@ def draw_sources(rng):
 
 
 def restart_with(machine, arguments=(), config=(), master=(), volume=(), variables=()):
+    """Starts a store on the disk "a" with a list of NAME=VALUE for each source, and returns its output."""
     if machine.running():
         machine.stop()
     (machine / "server.conf").write_text("".join(line + "\n" for line in config))
@@ -77,10 +92,17 @@ def values_of(machine, server):
     """Returns the options of a running server. Its arguments override the lines of its file."""
     pid = machine.parts()["master" if server == "master" else "a"]
     words = pathlib.Path(f"/proc/{pid}/cmdline").read_text().split("\0")
-    # [::2] drops the "=" from the result of partition().
-    arguments = dict(word[2:].partition("=")[::2] for word in words if word.startswith("--"))
+    arguments = parse_settings(word.removeprefix("--") for word in words if word.startswith("--"))
     lines = pathlib.Path(arguments["config"]).read_text().splitlines()
-    return dict(line.partition("=")[::2] for line in lines) | arguments
+    return parse_settings(lines) | arguments
+
+
+def parse_settings(lines):
+    settings = {}
+    for line in lines:
+        name, _, value = line.partition("=")
+        settings[name] = value
+    return settings
 
 
 def report(machine):
@@ -123,8 +145,8 @@ class SourcesTest(ServerTest):
             values = {server: values_of(store, server) for server in ("master", "volume")}
 
             with self.subTest(sources=sources):
-                for name, (servers, _) in (OPTIONS | OPTIONS_OF_FILES).items():
-                    for server in servers.split():
+                for name, option in ALL_OPTIONS.items():
+                    for server in option.servers:
                         self.assert_shown(rows, server, name, values[server].get(name))
 
     def test_minio_openid_is_on_by_its_variable(self):
@@ -137,13 +159,17 @@ class SourcesTest(ServerTest):
 
     def test_minio_openid_is_on_in_a_store_with_minios_variables(self):
         store = self.local_machine()
+
         output = restart_with(store, arguments=["no-minio-openid"], variables=ROOT)
+
         self.assertEqual(value_and_origin(store, "minio-openid"), ("on", "default"))
         self.assertEqual(ignored(output), ["minio-openid"])
 
     def test_encrypted_disks_is_on_by_a_line_for_the_volume_servers(self):
         store = self.local_machine()
+
         output = restart_with(store, config=["encrypted-disks=false"], volume=["encrypted-disks=true"])
+
         self.assertEqual(values_of(store, "volume")["encrypted-disks"], "true")
         self.assertEqual(value_and_origin(store, "encrypted-disks"), ("on", "file"))
         self.assertIn("server.conf:1: 'encrypted-disks' has no effect", output)

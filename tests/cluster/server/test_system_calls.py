@@ -17,14 +17,21 @@ LIBRARY_FUNCTIONS = {"gethostname", "syscall"}  # These are system calls only on
 @unittest.skipUnless(shutil.which("systemd-analyze"), "needs systemd-analyze")
 class SystemCallTest(ServerTest):
     def setUp(self):
+        """Sets `groups` to the members of each of systemd's groups of system calls."""
+        # The listing has each group's name on a line, followed by its indented members.
         listing = re.sub(r"#.*", "", run_command("systemd-analyze", "syscall-filter").stdout)
         self.groups = {name: members.split()
                        for name, members in re.findall(r"(?m)^(@\S+)\n((?: .*\n)+)", listing)}
 
     def expand(self, names):
         """Replaces the names of systemd's groups, such as @file-system, by their system calls."""
-        return {call for name in names
-                for call in (self.expand(self.groups[name]) if "@" in name else [name])}
+        calls = set()
+        for name in names:
+            if "@" in name:
+                calls |= self.expand(self.groups[name])
+            else:
+                calls.add(name)
+        return calls
 
     def allowed(self, part):
         """Returns the calls that the unit "master", "volume" or "server" allows. One template has the filter
@@ -32,25 +39,32 @@ class SystemCallTest(ServerTest):
         calls = set()
         template = pathlib.Path(ROOT, "tools/package/larder.service.in").read_text()
         for parts, negated, names in re.findall(r"(?m)^(?:([a-z ]+): )?SystemCallFilter=(~?)(.*)", template):
-            if not parts or part in parts.split():
-                named = self.expand(names.split())
-                calls = calls - named if negated else calls | named
+            if parts and part not in parts.split():
+                continue
+            if negated:
+                calls -= self.expand(names.split())
+            else:
+                calls |= self.expand(names.split())
         return calls
 
-    def test_the_calls_that_the_servers_are_linked_with(self):
+    def test_the_units_allow_the_calls_that_the_servers_are_linked_with(self):
         """This finds calls that only another kernel or file system needs."""
         for part in "master", "volume":
             symbols = run_command("nm", "-D", f"{BIN}/larder-{part}").stdout
             imported = set(re.findall(r" U (\w+)", symbols))
-            calls = imported & self.expand(["@known"]) - LIBRARY_FUNCTIONS
+            calls = (imported & self.expand(["@known"])) - LIBRARY_FUNCTIONS
             self.assertIn("fsync", calls)  # This shows that the symbols were parsed.
-            for source in (path for top in (part, "common") for path in pathlib.Path(ROOT, top).rglob("*.c")):
-                calls.update(re.findall(r"\bSYS_([a-z]\w+)", source.read_text()))
+
+            # A call through syscall() has no symbol, so it is found by its SYS_ constant in the source.
+            for folder in part, "common":
+                for source in pathlib.Path(ROOT, folder).rglob("*.c"):
+                    calls.update(re.findall(r"\bSYS_([a-z]\w+)", source.read_text()))
+
             for unit in part, "server":
                 self.assertEqual(calls - self.allowed(unit), set(), f"larder-{part} in the {unit} unit")
 
     @unittest.skipUnless(shutil.which("strace"), "needs strace")
-    def test_the_calls_of_a_running_store(self):
+    def test_the_units_allow_the_calls_of_a_running_store(self):
         store = self.local_machine()
         trace = store.root / "trace"
         store.prefix = ["strace", "-DD", "-ff", "-e", "raw=all", "-o", trace]
@@ -61,6 +75,8 @@ class SystemCallTest(ServerTest):
         # The file gets a #revision line once the store has saved its access keys and copied them there.
         mirror = store.home / "security/credentials"
         wait_for("the access keys are stored", lambda: "#revision=" in mirror.read_text(), ignoring=OSError)
+
+        # The store writes, reads, deletes, scrubs and reloads.
         stored = self.fill(store, {**objects(1), "/large": os.urandom(1 << 20)})
         self.assert_readable(store, stored)
         self.expect(store.request("DELETE", "/large"), 204)
@@ -68,8 +84,9 @@ class SystemCallTest(ServerTest):
         store.run_larder("reload", store.server.pid)
 
         # strace writes one file for each thread. The unit "server" must allow the calls of all of them.
-        threads = {part: os.listdir(f"/proc/{store.parts()[name]}/task")
-                   for part, name in (("master", "master"), ("volume", "a"))}
+        pids = store.parts()  # A volume server has the name of its disk here.
+        threads = {"master": os.listdir(f"/proc/{pids['master']}/task"),
+                   "volume": os.listdir(f"/proc/{pids['a']}/task")}
         store.stop()
         threads["server"] = [path.suffix[1:] for path in store.root.glob("trace.*")]
 

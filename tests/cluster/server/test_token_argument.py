@@ -1,4 +1,7 @@
-"""No error repeats a token or a secret that was given in place of a file's name."""
+"""No error repeats a token or a secret that was given in place of a file's name.
+
+The token is the JSON file with which a machine joins a store. It has the cluster secret and the CA's TLS key.
+"""
 import json
 
 from command_runner import run_larder
@@ -14,8 +17,13 @@ class TokenArgument(ServerTest):
         secret = json.loads(token)["secret"]
         ca_key = json.loads(token)["ca_key"].splitlines()[1]  # This is the first line of base64 in the PEM.
 
-        mistakes = {"quoted": ["--token", token], "unquoted": ["--token", *token.split()],
-                    "attached": [f"--token={token}"], "no option": [token], "the secret": ["--token", secret]}
+        mistakes = {
+            "the token's content, quoted": ["--token", token],
+            "the token's content, unquoted": ["--token", *token.split()],
+            "the token's content, attached": [f"--token={token}"],
+            "the token's content, with no option": [token],
+            "the secret": ["--token", secret],
+        }
         for command in "join", "server":
             for name, words in mistakes.items():
                 with self.subTest(command=command, mistake=name):

@@ -16,7 +16,6 @@ import shutil
 import socket
 import subprocess
 import unittest
-from unittest import mock
 
 from access import Secret, file_with
 from command_runner import ANY
@@ -29,7 +28,13 @@ from timing import racing
 from waiting import LIMIT, wait_for, wait_for_log
 
 SMALL = dict(volumes=1, subvolumes=1)
-KEYS = ["/k%02d" % n for n in range(30)]
+KEYS = ["/k%02d" % number for number in range(30)]
+CONTENT = b"12345"
+
+
+def larder_at(store, master, *args, **options):
+    """Runs `larder` with the address of this master."""
+    return store.run_larder("-m", master.url, *args, **options)
 
 
 def field_types(fields):
@@ -57,9 +62,10 @@ class ShardAdminTest(ShardsTest):
         return command
 
     def new_filled_store(self, *kind, **options):
+        """Returns a store in which each of KEYS has CONTENT."""
         store = self.new_store(*kind, **options)
         for key in KEYS:
-            self.expect(store.put(key, "12345"), 201)
+            self.expect(store.put(key, CONTENT), 201)
         return store
 
     def await_status(self, store, master, is_wanted):
@@ -94,69 +100,89 @@ class ShardAdminTest(ShardsTest):
 
 
 class Keys(ShardAdminTest):
-    def test_commands_find_the_shard_and_stay_with_their_master(self):
+    def test_put_get_and_stat_find_the_shard_of_a_key(self):
         store = self.new_store(shards=3, **SMALL)
         first, second, third = store.shards
-        piped, filed, value = store.key_of(second), store.key_of(third), b"v" * 3_000_000
-        pathlib.Path(store.path("file")).write_bytes(value)
+        key_from_pipe = store.key_of(second)
+        key_from_file = store.key_of(third)
+        content = b"v" * 3_000_000
+        pathlib.Path(store.path("file")).write_bytes(content)
 
         # Every command is sent to the first shard, which owns neither key.
-        store.run_larder("-m", first.url, "put", piped, data=value)
-        store.run_larder("-m", first.url, "put", filed, store.path("file"))
-        for key in piped, filed:
-            self.assertTrue(store.run_larder("-m", first.url, "get", key).stdout_bytes == value)
+        larder_at(store, first, "put", key_from_pipe, data=content)
+        larder_at(store, first, "put", key_from_file, store.path("file"))
+
+        for key in key_from_pipe, key_from_file:
+            self.assertTrue(larder_at(store, first, "get", key).stdout_bytes == content)
             # `stat` prints "there" for a replica that it has found.
-            self.assertIn("there", store.run_larder("-m", first.url, "stat", key).stdout)
+            self.assertIn("there", larder_at(store, first, "stat", key).stdout)
 
-        # A shard that is down does not keep the command from deleting the next key.
+    def test_rm_continues_after_a_key_whose_shard_is_down(self):
+        store = self.new_store(shards=3, **SMALL)
+        first, second, third = store.shards
+        key_of_second = store.key_of(second)
+        key_of_third = store.key_of(third)
+        self.expect(store.put(key_of_second, CONTENT), 201)
+        self.expect(store.put(key_of_third, CONTENT), 201)
         second.kill()
-        errors = store.run_larder("-m", first.url, "rm", piped, filed, exit_status=1).stderr
-        self.assertIn(f"shard 2 ({second.address})", errors)
-        self.expect(store.get(filed), 404)
 
-    def test_folders(self):
+        failed = larder_at(store, first, "rm", key_of_second, key_of_third, exit_status=1)
+
+        self.assertIn(f"shard 2 ({second.address})", failed.stderr)
+        self.expect(store.get(key_of_third), 404)
+
+    def test_commands_for_many_keys_cover_both_shards(self):
         store = self.new_store(shards=2, **SMALL)
         second = store.shards[1]
-        uploads, downloads = pathlib.Path(store.path("in")), pathlib.Path(store.path("out"))
+        uploads = pathlib.Path(store.path("in"))
+        downloads = pathlib.Path(store.path("out"))
         uploads.mkdir()
         for key in KEYS:
-            (uploads / key[1:]).write_text(key)
+            (uploads / key.removeprefix("/")).write_text(key)
 
-        # Every command is sent to the second shard, and acts on the keys of both.
+        # Every command is sent to the second shard. In the end, only the folder c/ is left.
+        larder_at(store, second, "put", "-r", uploads, "a/")
+        larder_at(store, second, "sync", uploads, "a/")
+        larder_at(store, second, "cp", "-r", "a/", "b/")
+        larder_at(store, second, "mv", "-r", "b/", "c/")
+        larder_at(store, second, "rm", "-r", "a/")
+
+        # A rebalance moves replicas to a new volume, and leaves nothing to move on either shard.
         new = store.new_volume()
-        for command in (("put", "-r", uploads, "a/"), ("sync", uploads, "a/"), ("cp", "-r", "a/", "b/"),
-                        ("mv", "-r", "b/", "c/"), ("rm", "-r", "a/"), ("add-volume", new.url)):
-            store.run_larder("-m", second.url, *command)
+        larder_at(store, second, "add-volume", new.url)
         wait_for("the second shard has claimed the new volume", lambda: all(
             volume["state"] == "up" for volume in store.admin("/admin/volumes?own", second)["volumes"]))
-
-        store.run_larder("-m", second.url, "rebalance")
-        store.run_larder("-m", second.url, "get", "-r", "c/", downloads)
-        self.assertEqual(sorted(file.read_text() for file in downloads.iterdir()), KEYS)
-        finished = store.run_larder("-m", second.url, "ls")
-        self.assertEqual(finished.stdout.split(), ["/c" + key for key in KEYS])
-        # The first rebalance has left nothing to move on either shard.
-        finished = store.run_larder("-m", second.url, "rebalance")
-        self.assertIn("Checked 30 keys; 0 selected for moving", finished.stdout)
+        larder_at(store, second, "rebalance")
         self.assertTrue(store.files(new))
+        again = larder_at(store, second, "rebalance")
+        self.assertIn("Checked 30 keys; 0 selected for moving", again.stdout)
+
+        # A download and a listing have the objects of both shards.
+        larder_at(store, second, "get", "-r", "c/", downloads)
+        self.assertEqual(sorted(file.read_text() for file in downloads.iterdir()), KEYS)
+        listing = larder_at(store, second, "ls")
+        self.assertEqual(listing.stdout.split(), ["/c" + key for key in KEYS])
 
     def test_an_access_key_that_may_only_write_finds_the_shard_too(self):
         secret = Secret().options
         accounts = file_with("root pw admin\nwriter pw write /in/\n")
+        as_writer = {"LARDER_ACCESS_KEY": "writer", "LARDER_SECRET_KEY": "pw"}
+        as_root = {"LARDER_ACCESS_KEY": "root", "LARDER_SECRET_KEY": "pw"}
         store = self.new_store(master_options=[*secret, "--credentials", accounts],
                                volume_options=secret, **SMALL)
         second = store.new_shard().start()
         wait_for_log(second, "number=2")  # Version 2 of the shard list completes the join.
 
-        with mock.patch.dict(os.environ, LARDER_ACCESS_KEY="writer", LARDER_SECRET_KEY="pw"):
-            for n in range(6):
-                store.run_larder("-m", second.url, "put", "/in/%d" % n, data=b"x")
-            failed = store.run_larder("-m", second.url, "put", "/out", data=b"x", exit_status=1)
-            self.assertIn("may not write", failed.stderr)
+        # The writer may write below its prefix, and nowhere else.
+        for number in range(6):
+            larder_at(store, second, "put", f"/in/{number}", data=b"x", variables=as_writer)
+        failed = larder_at(store, second, "put", "/out", data=b"x", variables=as_writer, exit_status=1)
+        self.assertIn("may not write", failed.stderr)
 
-        with mock.patch.dict(os.environ, LARDER_ACCESS_KEY="root", LARDER_SECRET_KEY="pw"):
-            self.assertIn("6 keys", store.run_larder("-m", second.url, "repair", "--wait").stdout)
-            store.run_larder("-m", second.url, "remove-shard", "2")
+        # An administrator's commands work with credentials too.
+        repair = larder_at(store, second, "repair", "--wait", variables=as_root)
+        self.assertIn("6 keys", repair.stdout)
+        larder_at(store, second, "remove-shard", "2", variables=as_root)
 
 
 class StatusCorrupter(TcpRelay):
@@ -166,6 +192,7 @@ class StatusCorrupter(TcpRelay):
     corrupts = False
 
     def on_request(self, connection, data):
+        # The note tells on_response() whether this is another shard's request for the status.
         connection.note = self.corrupts and data.startswith(b"GET /admin/status?own&part ")
         return data
 
@@ -181,8 +208,8 @@ class Status(ShardAdminTest):
 
         # The second shard reports the whole store, with the same fields as a single master.
         status = self.await_status(store, second, lambda status: status["census"]["whole"])
-        self.assertEqual(status["census"]["copies"], [0, 0, 0, 30])  # All keys have three replicas.
-        self.assertEqual(status["room"]["values_estimate"], 150)  # 30 objects have 5 bytes each.
+        self.assertEqual(status["census"]["copies"], [0, 0, 0, len(KEYS)])  # Keys with 0 to 3 replicas.
+        self.assertEqual(status["room"]["values_estimate"], len(KEYS) * len(CONTENT))
         self.assertEqual(set(status) - set(alone), {"shard", "shards", "partial"})
         for group in "repair", "sweep", "audit":
             self.assertEqual(field_types(alone[group]), field_types(status[group]))
@@ -190,11 +217,11 @@ class Status(ShardAdminTest):
         # Its own keys are shown separately, and the console reaches them.
         own = sum(owner(key, [1, 2]) == 2 for key in KEYS)
         self.assertEqual(store.admin("/admin/status?own", second)["census"]["keys"], own)
-        finished = store.run_larder("-m", second.url, "status")
-        self.assertRegex(finished.stdout, r"\n2 +up +%d +%s\n" % (own, second.address))
+        finished = larder_at(store, second, "status")
+        self.assertRegex(finished.stdout, rf"\n2 +up +{own} +{second.address}\n")
         with Console(store) as console:
             self.assertIn(second.address.encode(), console.get().body)
-            self.assertEqual(console.get("/download?key=" + store.own_keys(second)[0]).body, b"12345")
+            self.assertEqual(console.get("/download?key=" + store.own_keys(second)[0]).body, CONTENT)
 
         # A failed volume is reported once for the store, and not once per shard.
         store.volumes[0].kill()
@@ -206,13 +233,15 @@ class Status(ShardAdminTest):
         first, second = store.shards
         first.pause()
 
-        status = store.run_larder("-m", second.url, "status", "--json").json()["status"]
-        self.assertEqual((status["partial"], status["census"]["whole"], status["shards"][0]["state"]),
-                         (True, False, "down"))
-        self.await_readiness(second, 200, "shard 1 (%s) does not respond" % first.address)
-        failed = store.run_larder("-m", second.url, "status", exit_status=1)
-        self.assertIn("counts are partial", failed.stdout)
-        self.assertIn("shard 1", store.run_larder("-m", second.url, "repair", exit_status=1).stderr)
+        status = larder_at(store, second, "status", "--json").json()["status"]
+        self.assertTrue(status["partial"])
+        self.assertFalse(status["census"]["whole"])
+        self.assertEqual(status["shards"][0]["state"], "down")
+
+        # The other shard stays ready, but its commands fail and say why.
+        self.await_readiness(second, 200, f"shard 1 ({first.address}) does not respond")
+        self.assertIn("counts are partial", larder_at(store, second, "status", exit_status=1).stdout)
+        self.assertIn("shard 1", larder_at(store, second, "repair", exit_status=1).stderr)
         first.kill()
 
     def test_invalid_json_from_a_shard_makes_it_partial(self):
@@ -229,77 +258,110 @@ class Status(ShardAdminTest):
         relay.corrupts = True
         status = store.admin("/admin/status")
         self.assertEqual([shard["state"] for shard in status["shards"]], ["up", "down"])
-        self.assertEqual((status["partial"], status["census"]["whole"]), (True, False))
+        self.assertTrue(status["partial"])
+        self.assertFalse(status["census"]["whole"])
 
-    def test_an_outsider_different_options_and_an_old_index_are_reported(self):
+    def test_a_master_that_cannot_join_says_so(self):
         store = self.new_store(shards=2, **SMALL)
-        first, second = store.shards
 
         # The other shards cannot reach this master at the address that it advertises.
         with racing():  # It can never join.
-            outsider = store.new_shard(["--advertise", "127.0.0.1:%d" % free_port()]).start()
-        self.await_readiness(outsider, 503, "has not joined")
-        self.assertIn("has not joined", store.run_larder("-m", outsider.url, "status", exit_status=1).stdout)
-        self.assertIn("has not joined", store.run_larder("-m", outsider.url, "repair", exit_status=1).stderr)
-        outsider.stop()
+            outsider = store.new_shard(["--advertise", f"127.0.0.1:{free_port()}"]).start()
 
-        # The first shard gets an option that the second lacks until its restart.
+        self.await_readiness(outsider, 503, "has not joined")
+        self.assertIn("has not joined", larder_at(store, outsider, "status", exit_status=1).stdout)
+        self.assertIn("has not joined", larder_at(store, outsider, "repair", exit_status=1).stderr)
+
+    def test_different_options_are_reported_until_the_other_shard_restarts(self):
+        store = self.new_store(shards=2, **SMALL)
+        first, second = store.shards
+
         first.stop()
         first.argv.append("--protect")
         first.start()
         self.await_status(store, first, lambda status: "--protect" in status["verdict"]
                           and "Restart" in str(status["problems"]))
+
         store.catch_up()
+        second.stop()
+        second.start()
+        self.await_status(store, first, lambda status: status["verdict"] == "ready")
+
+    def test_a_shard_with_an_index_from_before_a_join_is_reported(self):
+        store = self.new_store(shards=2, **SMALL)
+        first, second = store.shards
         second.stop()
         shutil.copytree(second.dir, store.path("copy"))
         second.start()
         self.await_status(store, first, lambda status: status["verdict"] == "ready")
 
-        # The second shard returns with the copy of its index, which dates from before a third shard joined.
+        # A third shard joins, and the second shard then returns with the copy of its index.
         store.join()
         store.lose_index(second)
         shutil.move(store.path("copy"), second.dir)
         with racing():  # The status stays partial until the index is repaired.
             second.start()
+
         self.await_readiness(second, 503, "writes and reads are refused")
+
+        # The first shard stays ready, and advises a repair. It cannot count a volume's keys meanwhile.
         status = self.await_status(store, first, lambda status: status["shards"][1]["state"] == "restored")
-        self.assertTrue(status["partial"] and status["ready"] and not status["restored"])
+        self.assertTrue(status["partial"])
+        self.assertTrue(status["ready"])
+        self.assertFalse(status["restored"])
         self.assertIn("verify --repair", str(status["problems"]))
-        self.expect(fetch("GET", first.url + "/admin/volume-keys?volume=" + store.names()[0]), 503)
+        self.expect(fetch("GET", first.url + "/admin/volume-keys?volume=" + store.volumes[0].address), 503)
 
 
 class Removal(ShardAdminTest):
+    def test_a_name_that_is_no_shard_of_the_store_is_refused(self):
+        store = self.new_filled_store(shards=3, **SMALL)
+        names = {
+            "below the first number": "0",
+            "above the last number": "4",
+            "empty": "",
+            "another store's master": self.new_store(**SMALL).master.url,
+            "a volume": store.volumes[0].url,
+            "an unused address": f"127.0.0.1:{free_port()}",
+        }
+        for case, name in names.items():
+            with self.subTest(case):
+                failed = larder_at(store, store.master, "remove-shard", name, exit_status=1)
+                self.assertRegex(failed.stderr, "no shard|not a shard")
+
+    def test_the_only_shard_cannot_be_removed(self):
+        store = self.new_store(**SMALL)
+
+        failed = larder_at(store, store.master, "remove-shard", store.master.url, exit_status=1)
+
+        self.assertIn("only shard", failed.stderr)
+
     def test_a_shard_is_removed_by_any_name_at_any_master(self):
         store = self.new_filled_store(shards=3, **SMALL)
         first, second, third = store.shards
 
-        # A name that is not a shard is refused, and so is the removal of a store's only shard.
-        stranger = self.new_store(**SMALL).master
-        for name in "0", "4", "", stranger.url, store.volumes[0].url, "127.0.0.1:%d" % free_port():
-            failed = store.run_larder("-m", first.url, "remove-shard", name, exit_status=1)
-            self.assertRegex(failed.stderr, "no shard|not a shard")
-        failed = store.run_larder("-m", stranger.url, "remove-shard", stranger.url, exit_status=1)
-        self.assertIn("only shard", failed.stderr)
-
         # A shard can be named by URL, address or number, and the command can be repeated.
-        for name in "HTTP://LocalHost:%d/" % first.port, first.address, "1":
-            finished = store.run_larder("-m", first.url, "remove-shard", name)
+        for name in f"HTTP://LocalHost:{first.port}/", first.address, "1":
+            finished = larder_at(store, first, "remove-shard", name)
             self.assertIn("You can stop its master", finished.stdout)
+
+        # The removed shard's master still reports on the whole store.
         self.await_readiness(first, 200, "was removed")
         self.await_census(store, first)
-        store.run_larder("-m", first.url, "status")
+        larder_at(store, first, "status")
 
         # The last shard ends up with all keys.
         first.kill()
         with racing():  # The shard may be killed as soon as the command returns.
-            store.run_larder("-m", second.url, "remove-shard", third.url)
+            larder_at(store, second, "remove-shard", third.url)
         third.kill()
         self.assertEqual(store.own_keys(second), KEYS)
 
     def test_a_removal_waits_and_can_be_repeated(self):
         store = self.new_filled_store(shards=3, **SMALL)
         first, second, third = store.shards
-        own = self.await_census(store, first)["shards"][1]["keys"]
+        volume = store.volumes[0].address
+        own = self.await_census(store, first)["shards"][1]["keys"]  # The second shard has this many keys.
 
         # The removal waits until all shards are up.
         third.kill()
@@ -312,10 +374,10 @@ class Removal(ShardAdminTest):
 
             # During the move, the status shows the progress, a volume cannot be removed, and a scrub waits.
             self.await_status(store, first, lambda status: status.get("move", {}).get("moved") == own)
-            self.assertRegex(store.run_larder("-m", third.url, "status").stdout,
+            self.assertRegex(larder_at(store, third, "status").stdout,
                              rf"shard 2 is leaving: {own} of about \d+ keys moved")
-            self.assertEqual(store.admin("/admin/volume-keys?volume=" + store.names()[0]), {"keys": 30})
-            failed = store.run_larder("-m", third.url, "remove-volume", store.names()[0], exit_status=1)
+            self.assertEqual(store.admin("/admin/volume-keys?volume=" + volume), {"keys": len(KEYS)})
+            failed = larder_at(store, third, "remove-volume", volume, exit_status=1)
             self.assertIn("keys are moving", failed.stderr)
             scrub = self.start_command(store, first, "scrub", "--master-only", "--wait")
             wait_for_log(scrub, "keys are moving")
@@ -331,7 +393,7 @@ class Removal(ShardAdminTest):
                 third.start()
 
         # Running it again finishes the removal, and the scrub then covers all keys.
-        store.run_larder("-m", first.url, "remove-shard", second.url)
+        larder_at(store, first, "remove-shard", second.url)
         wait_for_log(scrub, "30 keys compared, 0 with a missing or wrong replica; 30 files")
 
 
@@ -339,29 +401,30 @@ class Volumes(ShardAdminTest):
     def test_one_volume_replaces_another(self):
         store = self.new_filled_store(shards=3, **SMALL)
         _, second, third = store.shards
-        old, new = store.volumes[0], store.new_volume()
+        old = store.volumes[0]
+        new = store.new_volume()
 
         # A volume that is added at one shard is known to the others.
         with racing():  # The command itself must wait for all shards.
-            store.run_larder("-m", second.url, "add-volume", new.url)
+            larder_at(store, second, "add-volume", new.url)
         self.assertIn(new.address, str(store.admin("/admin/volumes", third)))
 
         # A drain moves the replicas of all shards.
-        failed = store.run_larder("-m", second.url, "remove-volume", old.url, exit_status=1)
+        failed = larder_at(store, second, "remove-volume", old.url, exit_status=1)
         self.assertIn("30 keys still", failed.stderr)
-        finished = store.run_larder("-m", third.url, "drain", "--wait", old.url)
+        finished = larder_at(store, third, "drain", "--wait", old.url)
         self.assertIn("no key has a replica", finished.stdout)
-        self.assertEqual((len(store.files(old)), len(store.files(new))), (0, 30))
+        self.assertEqual(store.files(old), [])
+        self.assertEqual(len(store.files(new)), len(KEYS))
 
         # The volume can be removed only while all shards are up.
         third.kill()
-        self.assertIn(b"shard 3", self.expect(
-            fetch("POST", store.url + "/admin/remove-volume?own", old.url.encode()), 503).body)
+        refusal = self.expect(fetch("POST", store.url + "/admin/remove-volume?own", old.url.encode()), 503)
+        self.assertIn(b"shard 3", refusal.body)
         third.start()
         self.await_status(store, store.master, lambda status: not status["partial"])
-        removal = "-m", third.url, "remove-volume", old.url
         wait_for("the volume is removed",
-                 lambda: store.run_larder(*removal, exit_status=ANY).exit_status == 0)
+                 lambda: larder_at(store, third, "remove-volume", old.url, exit_status=ANY).exit_status == 0)
         self.assertEqual(store.admin("/admin/status", second)["volumes"], 1)
 
     def test_a_scrub_ends_when_every_shard_has_repaired(self):
@@ -370,25 +433,33 @@ class Volumes(ShardAdminTest):
         store.wait_idle()
         for file in store.files(volume):
             os.remove(os.path.join(volume.dir, file))
-        said = store.run_larder("-m", store.shards[1].url, "scrub", "--master-only", "--wait").stdout
-        self.assertIn("30 keys compared, 30 with a missing", said)
-        self.assertEqual(len(store.files(volume)), 30)
+
+        scrub = larder_at(store, store.shards[1], "scrub", "--master-only", "--wait")
+
+        self.assertIn("30 keys compared, 30 with a missing", scrub.stdout)
+        self.assertEqual(len(store.files(volume)), len(KEYS))
 
 
 @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
 class SeveralMasters(ShardAdminTest):
-    def test_commands_at_a_follower(self):
+    def test_the_commands_work_at_a_follower_of_the_second_shard(self):
         store = self.new_filled_store(Groups, masters=2, etcds=1, **SMALL)
         group = store.join_group()
         # Only the leader reports "writes", so it sorts last.
         follower, leader = sorted(group, key=lambda master: store.report(master)["writes"])
+
+        # The status lists both masters of the shard, with the leader first.
         wait_for("the follower has reported its address",
                  lambda: follower.address in str(store.map(follower)["shards"]))
-        self.assertEqual(self.await_census(store, follower)["shards"][1]["masters"],
-                         [leader.address, follower.address])
+        status = self.await_census(store, follower)
+        self.assertEqual(status["shards"][1]["masters"], [leader.address, follower.address])
+
+        # Writes reach the keys of both shards.
         for key in store.key_of(leader), store.key_of(store.masters[0]):
-            store.run_larder("-m", follower.url, "put", key, data=b"x")
-            store.run_larder("-m", follower.url, "rm", key)
-        failed = store.run_larder("-m", follower.url, "remove-volume", store.names()[0], exit_status=1)
+            larder_at(store, follower, "put", key, data=b"x")
+            larder_at(store, follower, "rm", key)
+
+        # The administrator's commands cover the whole store.
+        failed = larder_at(store, follower, "remove-volume", store.volumes[0].address, exit_status=1)
         self.assertIn("30 keys still", failed.stderr)
-        store.run_larder("-m", follower.url, "remove-shard", follower.url)
+        larder_at(store, follower, "remove-shard", follower.url)
