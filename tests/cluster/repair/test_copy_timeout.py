@@ -1,7 +1,7 @@
 """A volume waits for the source of a copy for as long as the master's --voltimeout.
 
-copy() and request_as_master() send requests straight to `self.volume`, as its master would. The `Timeout` of copy() is the
-header in which a master passes on its --voltimeout, in milliseconds.
+copy() and request_as_master() send requests straight to `self.volume`, as its master would. The `Timeout` of
+copy() is the header in which a master passes on its --voltimeout, in milliseconds.
 """
 import socket
 import threading
@@ -20,9 +20,10 @@ class CopyTimeoutTest(VolumeTest):
         self.expect(s3.put("/bucket/source", DATA), 200)
 
         # One volume has the source, and the other is to store the copy.
-        holders = self.holders_of(store, "/bucket/source")
-        source, self.volume = sorted(store.volumes, key=lambda volume: volume.address not in holders)
-        copy = self.key_on(store, self.volume)
+        [source_address] = self.holders_of(store, "/bucket/source")
+        source = store.volume_of(source_address)
+        [target] = [volume for volume in store.volumes if volume is not source]
+        copy = self.key_on(store, target)
 
         # The source pauses for longer than a volume's default of 3 seconds, but not for the 60 seconds of the
         # harness's --voltimeout. The volume waits, so the master need not relay the bytes.
@@ -35,10 +36,14 @@ class CopyTimeoutTest(VolumeTest):
         self.assertNotIn("event=copy-through-master", store.master.log_text())
         self.assertNotIn("cannot read the replica", store.master.log_text())
 
-        # The volume refuses a timeout that is not a number.
-        self.expect(self.copy(source.url + self.path("a"), md5(DATA), self.path("a"), Timeout="soon"), 400)
+    def test_a_timeout_that_is_not_a_number_is_refused(self):
+        store = self.new_cluster(**with_endpoint(volumes=2, replicas=1))
+        source, self.volume = store.volumes
+        path = self.path("a")
 
-        self.expect_delete_to_end_the_wait()
+        response = self.copy(source.url + path, md5(DATA), to=path, Timeout="soon")
+
+        self.expect(response, 400)
 
     def holders_of(self, store, key):
         """Returns the addresses of the volumes that have the key."""
@@ -54,14 +59,18 @@ class CopyTimeoutTest(VolumeTest):
                 return key
         self.fail("no key belongs on " + volume.name)
 
-    def expect_delete_to_end_the_wait(self):
-        """Starts a copy with an endless timeout from a source that never responds, and deletes its target."""
+    def test_a_delete_of_the_target_ends_the_wait(self):
+        store = self.new_cluster(**with_endpoint(volumes=2, replicas=1))
+        self.volume = store.volumes[0]
+
+        # The copy has an endless timeout, and its source accepts the connection but never responds.
         with ThreadPoolExecutor(1) as pool, socket.create_server(("127.0.0.1", 0)) as silent:
             path = self.path("cancelled")
             url = "http://127.0.0.1:%d%s" % (silent.getsockname()[1], path)
             copying = pool.submit(self.copy, url, md5(DATA), path, Timeout="9" * 15)
             silent.settimeout(30 * SLOW)
-            with silent.accept()[0]:
+            connection, _ = silent.accept()
+            with connection:
                 # The DELETE finds no file yet, but it cancels the copy, which then fails.
                 self.expect(self.request_as_master("DELETE", path), 404)
                 self.expect(copying.result(), 400)

@@ -7,11 +7,12 @@ class WithoutMd5(ToolTest):
         store = self.new_cluster(volumes=1, master_options=["--no-md5sum", "--grace", "0s"])
         # The native API accepts an empty object only with the header Larder-Empty.
         self.expect(store.put("/empty", b"", Larder_Empty="1"), 201)
-        store.new_volume()
+        old_volume = store.volumes[0]
+        new_volume = store.new_volume()
 
-        # The object's only volume is drained to a new one.
-        store.run_larder("add-volume", store.names()[1])
-        store.run_larder("drain", "--wait", store.names()[0])
+        store.run_larder("add-volume", new_volume.address)
+        store.run_larder("drain", "--wait", old_volume.address)
 
-        self.assertEqual(store.record("/empty")["volumes"][0].partition("/")[0], store.names()[1])
+        location = store.record("/empty")["volumes"][0]
+        self.assertIs(store.volume_of(location), new_volume)
         self.assertEqual(self.expect(store.get("/empty"), 200).body, b"")

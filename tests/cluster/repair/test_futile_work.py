@@ -5,7 +5,6 @@ header Larder-Internal reads one particular replica. If that is corrupt, its vol
 quarantine folder and reports it to the master. files_of() returns a key's files, each with `volume` and
 `path`.
 """
-import contextlib
 import os
 import pathlib
 import re
@@ -20,6 +19,7 @@ from healing import wait_state
 from s3 import MIB
 from waiting import wait_for, wait_for_log
 
+BLOCK = 32 * 1024  # Each block of this size has its own checksum.
 KEYS = [f"/key{number}" for number in range(40)]
 
 
@@ -86,7 +86,7 @@ class OfflineVolume(FutileTest):
         store.run_larder("add-volume", store.new_volume().address)
         self.await_queue(store, 0)
 
-    def test_suspect_keys(self):
+    def test_the_janitor_rests_while_suspect_keys_cannot_be_checked(self):
         """A key is suspect if a replica may be missing or corrupt. These keys stay suspect, because their
         replica on the offline volume cannot be checked."""
         store = self.filled_store()
@@ -94,8 +94,10 @@ class OfflineVolume(FutileTest):
         wait_state(store, store.volumes[2], "down")
 
         # The replicas on the first volume vanish. The janitor restores them, and then rests.
-        paths = [next(file.path for file in files_of(store, key) if file.volume is store.volumes[0])
-                 for key in KEYS]
+        paths = []
+        for key in KEYS:
+            [path] = [file.path for file in files_of(store, key) if file.volume is store.volumes[0]]
+            paths.append(path)
         for path in paths:
             os.unlink(path)
         store.run_larder("scrub", "--master-only", exit_status=ANY)
@@ -103,14 +105,13 @@ class OfflineVolume(FutileTest):
         self.assert_comes_to_rest(store)
 
         # A report of corruption still starts a repair.
-        flip_in_file(paths[-1], 0)
-        fetch("GET", url_of(store, paths[-1]), None, {"Larder-Internal": "1"})
+        corrupt = paths[-1]
+        flip_in_file(corrupt, at=0)
+        fetch("GET", url_of(store, corrupt), headers={"Larder-Internal": "1"})
+        wait_for("the report leads to a repair", lambda: pathlib.Path(corrupt).read_bytes() == b"value",
+                 ignoring=FileNotFoundError)
 
-        def is_repaired():
-            with contextlib.suppress(FileNotFoundError):
-                return pathlib.Path(paths[-1]).read_bytes() == b"value"
-        wait_for("the report leads to a repair", is_repaired)
-
+        # The queue drains once the offline volume is back.
         store.volumes[2].start()
         self.await_queue(store, 0)
 
@@ -133,25 +134,36 @@ class CorruptObjects(FutileTest):
         wait_for_log(files[0].volume, report)
         return value, files
 
-    def test_the_first_repair_combines_the_replicas(self):
-        for replicas in 2, 3:
-            store = self.start_store(volumes=replicas)
-            values = {}
-            for key, size in zip(KEYS, [2 * MIB, 8 * MIB] * 3):
-                values[key], _ = self.put_corrupt_object(store, key, offsets=[size - 1, size // 2, 7],
-                                                         size=size)
+    def check_that_one_repair_combines(self, replicas):
+        store = self.start_store(volumes=replicas)
+        sizes = {
+            "/key0": 2 * MIB, "/key1": 8 * MIB,
+            "/key2": 2 * MIB, "/key3": 8 * MIB,
+            "/key4": 2 * MIB, "/key5": 8 * MIB,
+        }
+        values = {}
+        for key, size in sizes.items():
+            # The first replica is corrupt at its end, the second in its middle, and a third near its start.
+            offsets = [size - 1, size // 2, 7]
+            values[key], _ = self.put_corrupt_object(store, key, offsets, size)
 
-            store.run_larder("repair", "--wait")
-            for key, value in values.items():
-                self.assert_reads(store, key, value)
+        store.run_larder("repair", "--wait")
+
+        for key, value in values.items():
+            self.assert_reads(store, key, value)
+
+    def test_the_first_repair_combines_the_replicas(self):
+        self.check_that_one_repair_combines(replicas=2)
+        self.check_that_one_repair_combines(replicas=3)
 
     def test_replicas_that_verify_has_found_corrupt_are_repaired(self):
         """These files are not in quarantine, so no location is free for the result."""
         store = self.start_store(volumes=2)
         value = content("/key", 2 * MIB)
         self.expect(store.put("/key", value), 201)
-        for file, offset in zip(files_of(store, "/key"), (7, MIB), strict=True):
-            flip_in_file(file.path, offset)
+        first, second = files_of(store, "/key")
+        flip_in_file(first.path, at=7)
+        flip_in_file(second.path, at=MIB)
 
         finished = store.run_larder("verify", "--deep", "--settle", "1ms", exit_status=1)
         self.assertIn("no intact replica", finished.stdout)
@@ -162,8 +174,10 @@ class CorruptObjects(FutileTest):
     def test_fragments_that_verify_has_found_corrupt_are_repaired(self):
         store = self.coded_store("2+1", volumes=3)
         value = self.put_coded(store, "/key", 4 * MIB)
-        for file, offset in zip(files_of(store, "/key"), (7, MIB // 2, MIB), strict=True):
-            flip_in_file(file.path, offset)
+        first, second, parity = files_of(store, "/key")
+        flip_in_file(first.path, at=7)
+        flip_in_file(second.path, at=MIB // 2)
+        flip_in_file(parity.path, at=MIB)
 
         store.run_larder("verify", "--deep", "--settle", "1ms", exit_status=1)
         store.run_larder("repair", "--wait")
@@ -173,12 +187,12 @@ class CorruptObjects(FutileTest):
         store = self.start_store("--erasure", "2+1", "--erasure-pause", "1d", volumes=3)
 
         # The same block is corrupt in all three replicas, so neither a repair nor a conversion can succeed.
-        value, files = self.put_corrupt_object(store, "/lost", [MIB] * 3)
+        value, files = self.put_corrupt_object(store, "/lost", offsets=[MIB, MIB, MIB])
         store.run_larder("repair", "--wait", exit_status=1)
         # REBALANCE asks for the conversion to erasure coding, which --erasure-pause has put off.
         store.request("REBALANCE", "/lost")
         store.run_larder("lost", "--acknowledge", "/lost")
-        self.assert_comes_to_rest(store, b"sent_bytes_total", MIB // 2)
+        self.assert_comes_to_rest(store, metric=b"sent_bytes_total", limit=MIB // 2)
         wait_for("no conversion waits", lambda: not store.admin("/admin/status")["erasure"].get("waiting"))
 
         # One intact file returns.
@@ -195,15 +209,19 @@ class CorruptObjects(FutileTest):
         store = self.start_store(volumes=2)
         self.expect(store.put("/lost", content("lost", 2 * MIB)), 201)
         for file in files_of(store, "/lost"):
-            for offset in range(0, MIB, 32 * 1024):
+            for offset in range(0, MIB, BLOCK):
                 flip_in_file(file.path, offset)
 
         # The first MiB is corrupt in both replicas, and the command skips it block by block.
         began = time.monotonic()
         done = store.run_larder("get", "--salvage", "/lost", store.path("rest"), exit_status=1)
         self.assertEqual(done.stdout, f"unreadable: bytes 0-{MIB - 1}\n")
+
         # Each thread may repeat a line after ten seconds.
-        self.assertLess(logged_failures(), 40 * (1 + (time.monotonic() - began) // 10))
+        failures = logged_failures()
+        lines_per_period = 40
+        periods = 1 + (time.monotonic() - began) // 10
+        self.assertLess(failures, lines_per_period * periods)
 
 
 if __name__ == "__main__":

@@ -3,7 +3,7 @@
 Until then the MD5 is "pending". The janitor, which is the master's background job, computes it unless a
 request needs it first.
 
-put_with_pending_md5() stores a multipart object of PARTS, whose bytes are WHOLE and whose MD5 is MD5, and returns its key.
+put_with_pending_md5() stores a multipart object of PARTS, whose bytes are WHOLE and whose MD5 is MD5.
 postpone_md5s() opens a large upload, and the janitor leaves MD5s pending until that is closed. keep_busy()
 has the same effect for up to 15 seconds, also across a restart. work() returns a key's record without asking
 for the MD5, whereas store.record() asks for it. assert_finished() waits until every replica has the MD5.
@@ -14,11 +14,11 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from command_runner import ANY
-from harness import free_port
+from harness import free_port, md5
 from http11 import Raw
 from late_md5 import MD5, PARTS, WHOLE, LateTest
 from masters import MastersTest, have_etcd
-from s3 import PART, endpoint_of, etag, files_of, joined_etag, text, with_endpoint
+from s3 import MIB, PART, endpoint_of, etag, files_of, joined_etag, text, with_endpoint
 from shards import ShardsTest
 from timing import no_stalls, racing
 from waiting import wait_for
@@ -33,35 +33,72 @@ class RequestTest(LateTest):
         self.assertEqual(store.run_larder("find", "--larger", "1M").stdout.split(), [key])
         self.assert_pending(store, key)
 
-    def test_whatever_shows_the_md5_waits(self):
+    def store_with_pending_object(self):
+        """Returns a store whose janitor computes no MD5s, and the key of an object whose MD5 is pending."""
         store = self.start_s3_store("--overwrite", volumes=1)
         self.postpone_md5s(store)
+        return store, self.put_with_pending_md5(store)
 
-        def copy_in_s3(key):
-            return text(self.ok(self.s3.copy(key, key + "2")), "ETag")
+    def test_a_redirect_waits_for_the_md5(self):
+        store, key = self.store_with_pending_object()
 
-        def copy_natively(key):
-            return store.request("PUT", key + "2", b"", query="from=" + key).headers["content-md5"]
+        response = store.request("GET", key, follow=False)
 
-        def refuse_conditional_delete(key):
-            """The response has no MD5, but its 412 proves that the master has compared the real MD5."""
-            self.expect(store.request("DELETE", key, headers={"If-None-Match": etag(WHOLE)}), 412)
-            return MD5
+        self.assertEqual(response.headers["content-md5"], MD5)
+        store.run_larder("verify", "--deep")
 
-        # Each of these requests shows the MD5, and gets a new object whose MD5 is pending.
-        views = {
-            "get": lambda key: store.request("GET", key, follow=False).headers["content-md5"],
-            "relay": lambda key: store.request("HEAD", key, query="relay").headers["content-md5"],
-            "record": lambda key: store.record(key)["md5"],
-            "list": lambda key: store.list(key, "list&sizes")["values"][0]["md5"],
-            "copy": copy_natively,
-            "s3-copy": copy_in_s3,
-            "condition": refuse_conditional_delete,
-            "ls": lambda key: store.run_larder("ls", "--long", key).stdout,
-        }
-        for name, view in views.items():
-            with self.subTest(name):
-                self.assertIn(MD5, view(self.put_with_pending_md5(store, name)))
+    def test_a_relayed_head_waits_for_the_md5(self):
+        store, key = self.store_with_pending_object()
+
+        response = store.request("HEAD", key, query="relay")
+
+        self.assertEqual(response.headers["content-md5"], MD5)
+        store.run_larder("verify", "--deep")
+
+    def test_a_request_for_the_record_waits_for_the_md5(self):
+        store, key = self.store_with_pending_object()
+
+        self.assertEqual(store.record(key)["md5"], MD5)
+        store.run_larder("verify", "--deep")
+
+    def test_a_listing_with_sizes_waits_for_the_md5(self):
+        store, key = self.store_with_pending_object()
+
+        listing = store.list(key, what="list&sizes")
+
+        self.assertEqual(listing["values"][0]["md5"], MD5)
+        store.run_larder("verify", "--deep")
+
+    def test_a_native_copy_waits_for_the_md5(self):
+        store, key = self.store_with_pending_object()
+
+        response = store.request("PUT", key + "2", b"", query="from=" + key)
+
+        self.assertEqual(response.headers["content-md5"], MD5)
+        store.run_larder("verify", "--deep")
+
+    def test_an_s3_copy_waits_for_the_md5(self):
+        store, key = self.store_with_pending_object()
+
+        response = self.ok(self.s3.copy(key, key + "2"))
+
+        self.assertIn(MD5, text(response, "ETag"))
+        store.run_larder("verify", "--deep")
+
+    def test_a_conditional_delete_waits_for_the_md5(self):
+        store, key = self.store_with_pending_object()
+
+        response = store.request("DELETE", key, headers={"If-None-Match": etag(WHOLE)})
+
+        self.expect(response, 412)  # This proves that the master has compared the real MD5.
+        store.run_larder("verify", "--deep")
+
+    def test_a_long_ls_waits_for_the_md5(self):
+        store, key = self.store_with_pending_object()
+
+        listing = store.run_larder("ls", "--long", key).stdout
+
+        self.assertIn(MD5, listing)
         store.run_larder("verify", "--deep")
 
     def test_s3_does_not_wait_and_watches_do(self):
@@ -85,8 +122,8 @@ class RequestTest(LateTest):
         watch = Watch(store, key, since=since)
         self.addCleanup(watch.close)
         wait_for("both events have arrived", lambda: len(watch.events) == 2)
-        self.assertEqual([(data["key"], '"%s"' % data["md5"]) for _, _, data in watch.events],
-                         [(key, etag(WHOLE)), (key + "2", etag(b"later"))])
+        reported = [(data["key"], data["md5"]) for _, _, data in watch.events]
+        self.assertEqual(reported, [(key, MD5), (key + "2", md5(b"later"))])
 
         unfinished.close()
         self.assert_finished(store, key)
@@ -96,7 +133,10 @@ class RequestTest(LateTest):
         with Raw(store.master.port) as upload:
             upload.send(b"PUT /large HTTP/1.1\r\nHost: localhost\r\nContent-Length: 2000000\r\n\r\nfirst")
             wait_for("the upload has begun", lambda: self.work(store, "/large"))
-            waiting, wanted = self.put_with_pending_md5(store, "waiting"), self.put_with_pending_md5(store, "wanted")
+            waiting = self.put_with_pending_md5(store, name="waiting")
+            wanted = self.put_with_pending_md5(store, name="wanted")
+
+            # A request gets its MD5 although the upload is open.
             self.assertEqual(store.record(wanted)["md5"], MD5)
 
             time.sleep(3.5)  # Without the upload, the janitor would start after two seconds.
@@ -105,30 +145,34 @@ class RequestTest(LateTest):
 
     def test_an_overwrite_or_delete_cancels_the_pending_md5(self):
         store = self.start_s3_store(volumes=2)
-        unfinished = self.postpone_md5s(store)
+        self.postpone_md5s(store)
 
-        # Overwriting or deleting the object cancels its pending MD5.
         key = self.put_with_pending_md5(store)
         self.ok(self.s3.put(key, b"small"))
         self.assertNotIn("md5_pending", store.record(key))
+
         self.put_with_pending_md5(store, parts=[PART, PART])
         self.expect(self.s3.delete(key), 204)
         self.assertNotIn("md5_pending", self.work(store, key))
 
-        # The object is replaced while its MD5 is being computed.
-        self.put_with_pending_md5(store, parts=[PART, PART])
-        upload = self.begin_multipart(key, PARTS)
+    def test_an_object_can_be_replaced_while_its_md5_is_being_computed(self):
+        store = self.start_s3_store(volumes=2)
+        unfinished = self.postpone_md5s(store)
+        key = self.put_with_pending_md5(store, parts=[PART, PART])
+        replacement = self.begin_multipart(key, PARTS)
+
+        # The request for the record starts the computation, and may see either object.
         with ThreadPoolExecutor(1) as pool:
             record = pool.submit(store.record, key)
-            self.ok(self.s3.complete(key, upload, PARTS))
-            self.assertIn('"%s"' % record.result()["md5"], (etag(PART * 2), etag(WHOLE)))
+            self.ok(self.s3.complete(key, replacement, PARTS))
+            self.assertIn(record.result()["md5"], [md5(PART + PART), MD5])
 
         unfinished.close()
         self.assert_finished(store, key)
 
 
 class FailureTest(LateTest):
-    def test_master_and_volume_are_killed(self):
+    def test_a_pending_md5_survives_crashes_of_the_master_and_of_a_volume(self):
         store = self.start_s3_store(volumes=2)
         self.postpone_md5s(store)
         key = self.put_with_pending_md5(store)
@@ -148,39 +192,57 @@ class FailureTest(LateTest):
         busy.set()
         self.assert_finished(store, key)
 
-    def test_corrupt_and_lost_replicas(self):
+    def corrupt_second_part(self, path):
+        with open(path, "r+b") as file:
+            file.seek(len(PARTS[0]) + MIB)
+            file.write(b"rot")
+
+    def test_no_md5_is_computed_from_corrupt_replicas(self):
+        store = self.start_s3_store(volumes=3, replicas=2)
+        self.postpone_md5s(store)
+        key = self.put_with_pending_md5(store, name="hopeless")
+
+        for path in files_of(store, key):
+            self.corrupt_second_part(path)
+
+        self.assertEqual(store.record(key)["md5"], "")
+        self.expect(self.s3.delete(key), 204)
+
+    def test_one_intact_replica_is_enough_and_the_scrub_computes_no_md5(self):
         store = self.start_s3_store(volumes=3, replicas=2)
         unfinished = self.postpone_md5s(store)
+        corrupt = self.put_with_pending_md5(store, name="corrupt")
 
-        # No MD5 is computed from corrupt replicas, but one intact replica is enough.
-        hopeless, corrupt = (self.put_with_pending_md5(store, name) for name in ("hopeless", "corrupt"))
-        for path in files_of(store, hopeless) + files_of(store, corrupt)[:1]:
-            with open(path, "r+b") as file:
-                file.seek(6 << 20)
-                file.write(b"rot")
-        self.assertEqual(store.record(hopeless)["md5"], "")
-        self.expect(self.s3.delete(hopeless), 204)
+        self.corrupt_second_part(files_of(store, corrupt)[0])
         self.assertEqual(store.record(corrupt)["md5"], MD5)
 
         # The scrub leaves the MD5 of an intact object pending.
-        intact = self.put_with_pending_md5(store, "intact")
+        intact = self.put_with_pending_md5(store, name="intact")
         store.run_larder("scrub", "--wait")
         self.assert_pending(store, intact)
+
+        # Both objects end up with their MD5s, and the corrupt replica is repaired.
         unfinished.close()
         self.assert_finished(store, corrupt)
         self.assertEqual(store.record(intact)["md5"], MD5)
 
-        # The MD5 is also completed after a volume with a replica has been given up.
-        unfinished = self.postpone_md5s(store, self.bucket + "/unfinished2")
-        lost = self.put_with_pending_md5(store, "lost")
-        volume = store.volume_of(self.work(store, lost)["volumes"][0])
-        volume.kill()
-        wait_for("the volume is removed", lambda: store.run_larder(
-            "remove-volume", "--lost", "--yes", volume.address, exit_status=ANY).exit_status == 0)
-        unfinished.close()
-        self.assert_finished(store, lost)
+    def test_the_md5_is_completed_after_a_volume_with_a_replica_was_given_up(self):
+        store = self.start_s3_store(volumes=3, replicas=2)
+        unfinished = self.postpone_md5s(store)
+        key = self.put_with_pending_md5(store, name="lost")
+        volume = store.volume_of(self.work(store, key)["volumes"][0])
 
-    def test_rebuild(self):
+        def try_to_give_up_the_volume():
+            removal = store.run_larder("remove-volume", "--lost", "--yes", volume.address, exit_status=ANY)
+            return removal.exit_status == 0
+
+        volume.kill()
+        wait_for("the volume is removed", try_to_give_up_the_volume)
+        unfinished.close()
+
+        self.assert_finished(store, key)
+
+    def test_a_pending_md5_is_completed_after_a_rebuild(self):
         store = self.start_s3_store(volumes=2)
         with self.postpone_md5s(store):
             key = self.put_with_pending_md5(store)
@@ -195,7 +257,7 @@ class FailureTest(LateTest):
         self.assertEqual(store.request("HEAD", key, follow=False).headers["content-md5"], MD5)
         self.assert_finished(store, key)
 
-    def test_restore(self):
+    def test_a_pending_md5_is_completed_after_a_restore(self):
         store = self.start_s3_store(volumes=2)
         with self.postpone_md5s(store):
             key = self.put_with_pending_md5(store)
@@ -214,7 +276,7 @@ class FailureTest(LateTest):
 
 
 class ShardTest(LateTest, ShardsTest):
-    def test_another_shard_has_the_key(self):
+    def test_a_request_gets_the_pending_md5_of_another_shards_key(self):
         store = self.new_store(**with_endpoint(volumes=1))
         other = store.join([])
         self.use_new_bucket(store.master)
@@ -224,8 +286,10 @@ class ShardTest(LateTest, ShardsTest):
         key = store.key_of(other, self.bucket + "/k")
         self.put_in_parts(key, PARTS)
         self.assertEqual(store.at(store.master, "HEAD", key, query="relay").headers["content-md5"], MD5)
-        self.put_in_parts(key, PARTS)
-        self.assertEqual(store.list(self.bucket + "/", "list&sizes")["values"][0]["md5"], MD5)
+
+        self.put_in_parts(key, PARTS)  # The MD5 is pending again.
+        listing = store.list(self.bucket + "/", what="list&sizes")
+        self.assertEqual(listing["values"][0]["md5"], MD5)
 
 
 @unittest.skipUnless(have_etcd(), "needs etcd")

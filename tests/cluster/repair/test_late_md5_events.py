@@ -1,9 +1,9 @@
 """A pending MD5 is completed on every replica after a shard move, a change of leader or a drain.
 
 CompleteMultipartUpload leaves an object's MD5 "pending". The janitor, which is the master's background job,
-computes it unless a request needs it first. put_with_pending_md5() stores such an object, and returns its key. The janitor
-waits while the upload from postpone_md5s() is open, or for up to 15 seconds while keep_busy() sends requests.
-assert_intact() waits until the record and both files have the right MD5.
+computes it unless a request needs it first. The janitor waits while the upload from postpone_md5s() is open,
+or for up to 15 seconds while keep_busy() sends requests. work() returns a key's record without asking for the
+MD5. assert_intact() waits until the record and both files have the right MD5.
 """
 import re
 import unittest
@@ -18,41 +18,46 @@ from waiting import wait_for, wait_for_log
 
 
 class ShardMoveTest(EventTest, ShardsTest):
-    def keys_of(self, shard):
-        """Returns an iterator over keys that this shard owns in a store of two shards."""
-        return (key for key in map((self.bucket + "/k{:02}").format, range(99))
-                if owner(key, [1, 2]) == shard)
+    def names_on_shard(self, shard):
+        """Returns names of objects in the bucket that this shard owns in a store of two shards."""
+        names = [f"k{number:02}" for number in range(99)]
+        return [name for name in names if owner(f"{self.bucket}/{name}", [1, 2]) == shard]
 
     @races  # Until the new shard has an upload, it postpones the MD5s only for a limited time.
-    def test_a_shard_joins_and_leaves(self):
+    def test_a_pending_md5_follows_its_key_when_a_shard_joins_and_leaves(self):
         store = self.new_store(**with_endpoint(volumes=2))
         self.use_new_bucket(store.master)
         second = store.new_shard([])
         busy = self.keep_busy(second)
-        moving = self.keys_of(2)
-        uploads = [self.postpone_md5s(store, next(self.keys_of(1)))]
-        requested, returning = keys = [self.put_with_pending_md5(store, next(moving).rpartition("/")[2]) for _ in range(2)]
+        staying_names = self.names_on_shard(1)
+        moving_names = self.names_on_shard(2)
+        upload_on_first = self.postpone_md5s(store, f"{self.bucket}/{staying_names[0]}")
+        requested = self.put_with_pending_md5(store, moving_names[0])
+        returning = self.put_with_pending_md5(store, moving_names[1])
 
         # The MD5s stay pending when the keys move to the new shard.
         second.start()
         store.wait_settled()
-        uploads.append(self.postpone_md5s(store, next(moving)))
-        for key in keys:
+        upload_on_second = self.postpone_md5s(store, f"{self.bucket}/{moving_names[2]}")
+        for key in requested, returning:
             self.assertIn(key, store.own_keys(second))
             self.assertNotIn(key, store.own_keys(store.master))
             self.assert_pending_everywhere(store, key)
 
-        # The new shard computes one MD5 for a request. The first shard's janitor computes the other.
-        self.assertEqual(store.at(store.master, "HEAD", requested, query="relay").headers["content-md5"], MD5)
+        # The new shard computes one MD5 for a request.
+        response = store.at(store.master, "HEAD", requested, query="relay")
+        self.assertEqual(response.headers["content-md5"], MD5)
+
+        # The other MD5 is still pending when its key returns to the first shard.
         store.remove(second)
         self.assertIn(returning, store.own_keys(store.master))
         self.assert_pending_everywhere(store, returning)
 
         # Nothing holds the janitor back any longer.
         busy.set()
-        for upload in uploads:
-            upload.close()
-        for key in keys:
+        upload_on_first.close()
+        upload_on_second.close()
+        for key in requested, returning:
             self.assert_intact(store, key)
         store.run_larder("verify", "--deep")
 
@@ -66,13 +71,13 @@ class MastersWithS3(Masters):
 class LeaderChangeTest(EventTest, MastersTest):
     cluster_class = MastersWithS3
 
-    def test_the_leader_is_killed(self):
+    def test_a_new_leader_completes_the_pending_md5(self):
         store = self.new_masters(masters=2, volumes=2, subvolumes=2)
         old = store.writer()
         new = store.followers()[0]
         self.use_new_bucket(old)
         self.keep_busy(new)
-        store.url = old.url
+        store.url = old.url  # The helpers send their requests there.
         self.postpone_md5s(store)
         key = self.put_with_pending_md5(store)
         places = self.work(store, key)["volumes"]
@@ -81,6 +86,8 @@ class LeaderChangeTest(EventTest, MastersTest):
         # The leader dies before any replica has the MD5.
         old.kill()
         self.assertEqual(self.stored_md5s(store, key), [None, None])
+
+        # The follower becomes the leader, and the old leader returns as its follower.
         store.end_lease(old)
         self.assertIs(store.writer(), new)
         store.url = new.url
@@ -91,7 +98,8 @@ class LeaderChangeTest(EventTest, MastersTest):
 
         # A volume computes an MD5 only for the master that has claimed the subvolume.
         for place in places:
-            claim = re.compile(f'owner subvolume="{place.partition("/")[2]}" .* master={new.address}')
+            _, _, subvolume = place.partition("/")
+            claim = re.compile(f'owner subvolume="{subvolume}" .* master={new.address}')
             wait_for_log(store.volume_of(place), claim)
 
         # The janitor of a new leader waits for ten seconds, so a request starts the computation here.
@@ -102,7 +110,7 @@ class LeaderChangeTest(EventTest, MastersTest):
 
 
 class DrainTest(EventTest):
-    def test_a_volume_with_a_replica_is_drained(self):
+    def test_a_pending_md5_is_completed_after_a_drain(self):
         store = self.start_s3_store(volumes=3, replicas=2)
         upload = self.postpone_md5s(store)
         key = self.put_with_pending_md5(store)

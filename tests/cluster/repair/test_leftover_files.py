@@ -14,7 +14,7 @@ from waiting import wait_for, wait_for_log
 
 
 class LeftoverFiles(RebuildTest):
-    def test_a_location_has_an_old_version_under_both_namings(self):
+    def test_a_rebuild_supersedes_an_old_version_that_has_a_file_under_both_namings(self):
         store = self.start_s3_store(volumes=1)
         key = self.plain_bucket("/plain") + "/k?k?k?"
 
@@ -24,21 +24,22 @@ class LeftoverFiles(RebuildTest):
         self.assertIn("/", name)
 
         self.ok(self.s3.put(key, b"old"))
-        path = self.path_at(store, store.record(key)["volumes"][0], key)
-        other_path = os.path.join(os.path.dirname(path), name)
-        shutil.copy(other_path, store.path("old"))
+        location = store.record(key)["volumes"][0]
+        path_with_underscore = self.path_at(store, location, key)
+        path_with_slash = os.path.join(os.path.dirname(path_with_underscore), name)
+        shutil.copy(path_with_slash, store.path("old"))
         self.ok(self.s3.put(key, b"new"))
         store.settle()
 
         # The old version returns under both names, and a rebuild still chooses the new version.
-        for old in (path, other_path):
+        for old in path_with_underscore, path_with_slash:
             os.makedirs(os.path.dirname(old), exist_ok=True)
             shutil.copy(store.path("old"), old)
         self.rebuild(store)
         self.verify(store)
         self.assert_object(key, b"new")
 
-    def test_garbage_dated_by_a_clock_that_was_years_ahead(self):
+    def test_garbage_is_removed_although_the_clock_that_dated_it_was_years_ahead(self):
         store = self.new_cluster(**with_endpoint("--grace", "1h", "--overwrite", volumes=1), start=False)
         clock = Clock(store.path("clock"))
         clock.apply_to(store.master)
@@ -49,6 +50,7 @@ class LeftoverFiles(RebuildTest):
         self.expect(store.put("/k", b"old"), 201)
         clock.shift(5 * YEAR)
         self.expect(store.put("/k", b"new"), 201)
+
         # The clock is corrected. The removal must not wait for a time that is now five years away.
         clock.shift(0)
         wait_for("the old file is gone", lambda: len(files_of(store, "/k")) == 1)

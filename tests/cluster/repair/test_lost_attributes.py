@@ -1,8 +1,8 @@
 """Files without extended attributes are verified against the MD5 in the index.
 
-A replica keeps its MD5, size and headers in extended attributes, which remove_attributes() removes as `cp -r` would.
-url_of() returns the URL of a file on its volume server. LARGE has 3 MiB, so it also has a file of block
-checksums, whereas SMALL has 20,000 bytes and no such file.
+A replica keeps its MD5, size and headers in extended attributes, which `cp -r` does not copy. url_of()
+returns the URL of a file on its volume server. LARGE has 3 MiB, so it also has a file of block checksums,
+whereas SMALL has 20,000 bytes and no such file.
 """
 import json
 import os
@@ -13,7 +13,8 @@ from concurrent.futures import ThreadPoolExecutor
 import minikeyvalue
 from access import Secret
 from command_runner import ANY, run_command
-from corruption import LARGE, SMALL, attributes, flip_in_file, forget_checksums, start, remove_attributes, url_of
+from corruption import (LARGE, SMALL, attributes, flip_in_file, forget_checksums, remove_attributes, start,
+                        url_of)
 from harness import Cluster, fetch, md5, mkv_path, placement
 from s3 import MIB, S3Test, files_of, with_endpoint
 from shards import Shards
@@ -32,6 +33,7 @@ def file_holds(path, data):
 
 class AttributesTest(S3Test):
     def new_cluster(self, **options):
+        """Starts a store whose volume servers have --master, so that they can ask it for MD5s."""
         return start(super().new_cluster(start=False, **options))
 
     def put_without_attributes(self, store, name, data):
@@ -56,21 +58,35 @@ class ReplicasTest(AttributesTest):
     def setUpClass(cls):
         cls.cluster = start(Cluster(start=False, **with_endpoint()))
 
-    def test_a_read_restores_the_attributes(self):
-        for name, data, method in (("small", SMALL, "GET"), ("large", LARGE, "GET"),
-                                   ("empty", b"", "HEAD"), ("head", SMALL, "HEAD")):
-            _, (path, *_) = self.put_without_attributes(self.cluster, name, data)
-            forget_checksums(self.cluster)  # This removes the files of block checksums.
+    def check_that_a_read_restores_the_attributes(self, method, data, expected_body):
+        _, paths = self.put_without_attributes(self.cluster, "object", data)
+        path = paths[0]
+        forget_checksums(self.cluster)  # This removes the files of block checksums.
+        modified = os.stat(path).st_mtime_ns
 
-            modified = os.stat(path).st_mtime_ns
-            response = self.ok(fetch(method, url_of(self.cluster, path), follow=False))
+        response = self.ok(fetch(method, url_of(self.cluster, path), follow=False))
 
-            # The response is complete, and the file has its attributes back without a change of its time.
-            self.assertTrue(response.body == (data if method == "GET" else b""))
-            self.assertEqual({name: response.headers.get(name) for name in HEADERS}, HEADERS)
-            self.assertEqual(attributes(path), {"md5": md5(data), "size": str(len(data)),
-                                                "type": "text/x-kept", "fields": "x-amz-meta-colour: red\n"})
-            self.assertEqual(os.stat(path).st_mtime_ns, modified)
+        self.assertTrue(response.body == expected_body)
+        self.assertEqual({name: response.headers.get(name) for name in HEADERS}, HEADERS)
+        self.assertEqual(attributes(path), {
+            "md5": md5(data),
+            "size": str(len(data)),
+            "type": "text/x-kept",
+            "fields": "x-amz-meta-colour: red\n",
+        })
+        self.assertEqual(os.stat(path).st_mtime_ns, modified)
+
+    def test_a_get_restores_the_attributes_of_a_small_file(self):
+        self.check_that_a_read_restores_the_attributes("GET", SMALL, expected_body=SMALL)
+
+    def test_a_get_restores_the_attributes_of_a_large_file(self):
+        self.check_that_a_read_restores_the_attributes("GET", LARGE, expected_body=LARGE)
+
+    def test_a_head_restores_the_attributes_of_an_empty_file(self):
+        self.check_that_a_read_restores_the_attributes("HEAD", b"", expected_body=b"")
+
+    def test_a_head_restores_the_attributes_of_a_small_file(self):
+        self.check_that_a_read_restores_the_attributes("HEAD", SMALL, expected_body=b"")
 
     def test_a_verified_range_does_not_restore_the_attributes(self):
         _, (path, *_) = self.put_without_attributes(self.cluster, "partly", LARGE)
@@ -80,27 +96,36 @@ class ReplicasTest(AttributesTest):
         self.assertEqual(attributes(path), {})
         flip_in_file(path, 2 * MIB)  # This undoes the corruption, because other tests share the store.
 
-    def test_a_reader_of_a_bad_replica_gets_another(self):
+    def check_that_readers_get_another_replica(self, corrupt):
+        """Calls corrupt() on one replica of several objects, and reads from that replica's volume."""
         store = self.cluster
-        spoilers = {"flip": lambda path: flip_in_file(path, 5000), "cut": lambda path: os.truncate(path, 500),
-                    "cut-late": lambda path: os.truncate(path, os.path.getsize(path) - 1)}
+        data_by_key = {}
 
-        # Whichever way a replica is corrupt, a reader gets the right bytes.
-        objects = []
-        for data in (SMALL, LARGE):
-            for how, spoil in spoilers.items():
-                for fields, wanted in (({}, data), ({"Range": "bytes=4000-5999"}, data[4000:6000])):
-                    key, (path, *_) = self.put_without_attributes(store, "%02d-%s" % (len(objects), how),
-                                                                  data)
-                    spoil(path)
-                    response = fetch("GET", url_of(store, path), None, fields, follow=True)
-                    self.expect(response, 200, 206)
-                    self.assertTrue(response.body == wanted, key)
-                    objects.append((key, data))
+        def read_corrupt_replica(name, data, headers):
+            key, paths = self.put_without_attributes(store, name, data)
+            data_by_key[key] = data
+            corrupt(paths[0])
+            response = fetch("GET", url_of(store, paths[0]), headers=headers, follow=True)
+            return self.expect(response, 200, 206).body
+
+        for name, data in ("small", SMALL), ("large", LARGE):
+            body = read_corrupt_replica(name + "-complete", data, headers={})
+            self.assertTrue(body == data, name)
+            body = read_corrupt_replica(name + "-range", data, headers={"Range": "bytes=4000-5999"})
+            self.assertTrue(body == data[4000:6000], name)
 
         # Every corrupt replica is then repaired.
-        for key, data in objects:
+        for key, data in data_by_key.items():
             self.wait_repaired(store, key, data)
+
+    def test_a_reader_of_a_replica_with_a_flipped_bit_gets_another(self):
+        self.check_that_readers_get_another_replica(lambda path: flip_in_file(path, at=5000))
+
+    def test_a_reader_of_a_truncated_replica_gets_another(self):
+        self.check_that_readers_get_another_replica(lambda path: os.truncate(path, 500))
+
+    def test_a_reader_of_a_replica_without_its_last_byte_gets_another(self):
+        self.check_that_readers_get_another_replica(lambda path: os.truncate(path, os.path.getsize(path) - 1))
 
     def test_head_does_not_report_a_truncated_size(self):
         for name, data in (("small", SMALL), ("large", LARGE)):
@@ -112,7 +137,7 @@ class ReplicasTest(AttributesTest):
     def test_the_scrub_repairs_files_and_restores_attributes(self):
         store = self.cluster
         key, paths = self.put_without_attributes(store, "scrubbed", LARGE)
-        flip_in_file(paths[0], 5000)
+        flip_in_file(paths[0], at=5000)
         os.truncate(paths[1], 500)
 
         store.run_larder("scrub", "--wait")
@@ -128,18 +153,22 @@ class ReplicasTest(AttributesTest):
         question = {"id": store.admin("/admin/health", store.volumes[0])["id"], "place": "/" + disk,
                     "path": name}
 
-        cases = [
-            # The change to the question, and the master's response.
-            ({}, 200),
-            ({"place": "/sv09"}, 204),  # The record has no replica on this disk.
-            ({"path": name + ".7"}, 204),  # The suffix names another generation (version) of the object.
-            ({"id": "0" * 32}, 503),  # No volume server has this identity.
-            ({"id": ""}, 400),
-            ({"path": "x"}, 400),  # This is not the name of an object's file.
-        ]
-        for change, status in cases:
-            body = json.dumps(question | change).encode()
-            self.expect(fetch("PUT", store.url + "/admin/replica-info", body), status)
+        def ask(**changes):
+            body = json.dumps(question | changes).encode()
+            return fetch("PUT", store.url + "/admin/replica-info", body)
+
+        self.expect(ask(), 200)
+
+        # The record has no replica on this disk, and none of generation (version) 7.
+        self.expect(ask(place="/sv09"), 204)
+        self.expect(ask(path=name + ".7"), 204)
+
+        # No volume server has this identity.
+        self.expect(ask(id="0" * 32), 503)
+
+        # The question needs an identity, and the name of an object's file.
+        self.expect(ask(id=""), 400)
+        self.expect(ask(path="x"), 400)
 
 
 class SingleReplicaTest(AttributesTest):
@@ -148,32 +177,38 @@ class SingleReplicaTest(AttributesTest):
         store = self.start_s3_store(*secret.options, volumes=1, volume_options=secret.options)
         target = self.bucket + "/target"
         part = {"uploadId": self.begin_multipart(target), "partNumber": 1}
-        requests = [
-            self.s3.get,
-            lambda key: self.s3.get(key, {"Range": "bytes=4000-5999"}),
-            lambda key: self.s3.copy(key, target),
-            lambda key: self.s3.copy(key, target, **part),
-            lambda key: self.s3.copy(key, target, {"x-amz-copy-source-range": "bytes=0-9999"}, **part),
-        ]
+        source_range = {"x-amz-copy-source-range": "bytes=0-9999"}
+        requests = {
+            "get": self.s3.get,
+            "get-range": lambda key: self.s3.get(key, {"Range": "bytes=4000-5999"}),
+            "copy": lambda key: self.s3.copy(key, target),
+            "copy-to-part": lambda key: self.s3.copy(key, target, **part),
+            "copy-range-to-part": lambda key: self.s3.copy(key, target, source_range, **part),
+        }
 
         # Every way of reading the only replica fails if it is corrupt, and no copy is created.
-        for i, request in enumerate(requests):
-            key, (path,) = self.put_without_attributes(store, "source%d" % i, LARGE)
-            flip_in_file(path, 5000)
-            response = request(key)
-            self.assertTrue(response.status >= 500 or b"<Error>" in response.body[:200], (i, response.status))
+        for name, request in requests.items():
+            with self.subTest(name):
+                key, [path] = self.put_without_attributes(store, "source-" + name, LARGE)
+                flip_in_file(path, at=5000)
+                response = request(key)
+                # S3 may report the failure of a copy in the body of a 200.
+                has_failed = response.status >= 500 or b"<Error>" in response.body[:200]
+                self.assertTrue(has_failed, response.status)
         self.expect(self.s3.get(target), 404)
 
         # An intact replica without attributes is still served.
-        self.assert_object(self.put_without_attributes(store, "intact", LARGE)[0], LARGE, HEADERS)
+        intact_key, _ = self.put_without_attributes(store, "intact", LARGE)
+        self.assert_object(intact_key, LARGE, HEADERS)
 
     def test_a_file_that_cannot_be_changed_is_verified(self):
         store = self.start_s3_store(volumes=1)
         for name, data in (("small", SMALL), ("large", LARGE)):
             _, (good,) = self.put_without_attributes(store, "good-" + name, data)
             _, (bad,) = self.put_without_attributes(store, "bad-" + name, data)
-            flip_in_file(bad, 5000)
-            if run_command("chattr", "+i", good, bad, exit_status=ANY).exit_status:
+            flip_in_file(bad, at=5000)
+            chattr = run_command("chattr", "+i", good, bad, exit_status=ANY)  # It makes the files immutable.
+            if chattr.exit_status != 0:
                 self.skipTest("chattr +i is not available")
             self.addCleanup(run_command, "chattr", "-i", good, bad)
 
@@ -195,7 +230,7 @@ class SingleReplicaTest(AttributesTest):
         store.start_master(ready=False)
 
         # The volume does not judge the file by the restored index, which may be outdated.
-        flip_in_file(path, 5000)  # It stands for a newer object under the same name.
+        flip_in_file(path, at=5000)  # It stands for a newer object under the same name.
         self.ok(fetch("GET", url_of(store, path), follow=False))
         self.assertEqual(attributes(path), {})
 
@@ -220,11 +255,12 @@ class OtherStoresTest(AttributesTest):
         store = S3Test.new_cluster(self, volumes=2, start=False)
 
         # Write the files and the index as minikeyvalue does. The last object has no MD5.
-        records, paths = {}, {}
-        for key, known in ((b"/corrupt", SMALL), (b"/truncated", SMALL), (b"/a???", SMALL),
-                           (b"/no-md5", None)):
+        md5_source_by_key = {b"/corrupt": SMALL, b"/truncated": SMALL, b"/a???": SMALL, b"/no-md5": None}
+        records = {}
+        paths = {}
+        for key, md5_source in md5_source_by_key.items():
             places = placement(key, store.names(), store.subvolumes)[:2]
-            records[key] = minikeyvalue.record(places, known)
+            records[key] = minikeyvalue.record(places, md5_source)
             paths[key] = [store.volume_of(place).dir + "/" + place.partition("/")[2] + mkv_path(key)
                           for place in places]
             for path in paths[key]:
@@ -233,7 +269,7 @@ class OtherStoresTest(AttributesTest):
                     file.write(SMALL)
         minikeyvalue.write_index(store.path("index"), records)
 
-        flip_in_file(paths[b"/corrupt"][0], 5000)
+        flip_in_file(paths[b"/corrupt"][0], at=5000)
         os.truncate(paths[b"/truncated"][0], 500)
         start(store)
         # A master responds with 503 for a missing key while it doubts its index.
@@ -254,14 +290,18 @@ class OtherStoresTest(AttributesTest):
         store.master.stop()
         self.assertEqual(minikeyvalue.read_index(store.path("index")), records)
 
-    def test_shards(self):
+    def test_a_read_restores_the_attributes_whichever_shard_has_the_key(self):
         store = Shards(shards=2, volumes=1, subvolumes=2)
         self.addCleanup(self._close, store)
         store.wait_settled()
-        for i, shard in enumerate(store.shards):
-            key = store.key_of(shard, "/key%d-" % i)
+
+        def read_and_find_md5_attribute(path):
+            self.ok(fetch("GET", url_of(store, path)))
+            return "md5" in attributes(path)
+
+        for number, shard in enumerate(store.shards):
+            key = store.key_of(shard, prefix=f"/key{number}-")
             self.patiently(lambda: store.put(key, SMALL), 201)
             path, = files_of(store, key)
             remove_attributes(path)
-            wait_for("the attributes are back",
-                     lambda: self.ok(fetch("GET", url_of(store, path))) and "md5" in attributes(path))
+            wait_for("the attributes are back", lambda: read_and_find_md5_attribute(path))

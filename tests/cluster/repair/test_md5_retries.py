@@ -19,9 +19,12 @@ class RetryTest(LateTest):
             key = "%s/lost-%02d" % (self.bucket, number)
             self.put_in_parts(key, PARTS)
             os.unlink(files_of(store, key)[0])  # Without its only file, the MD5 cannot be computed.
-        key = self.put_with_pending_md5(store, "the-last")
+        intact_key = self.put_with_pending_md5(store, name="the-last")
+
         unfinished.close()
-        self.assert_finished(store, key, replicas=1)
+
+        # The intact object gets its MD5, although the last failing key is still pending.
+        self.assert_finished(store, intact_key, replicas=1)
         self.assert_pending(store, self.bucket + "/lost-69")
 
 

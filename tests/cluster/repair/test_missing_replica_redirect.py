@@ -16,18 +16,22 @@ def remove_replica(store, volume, key):
 
 
 class OneMaster(ClusterTest):
-    def test_a_volume_without_master(self):
+    def test_a_volume_without_the_master_option_redirects_to_its_master(self):
         """A volume server without --master learns the master's address from the master itself."""
         store = self.new_cluster(volumes=2)
         self.expect(store.put("/k", "value"), 201)
-        for volume in store.volumes:
-            wait_for("%s knows its master" % volume.name, lambda volume=volume: store.admin(
-                "/admin/health", volume).get("master") == store.master.address)
+
+        def all_volumes_know_the_master():
+            reports = [store.admin("/admin/health", volume) for volume in store.volumes]
+            return all(report.get("master") == store.master.address for report in reports)
+
+        wait_for("the volumes know their master", all_volumes_know_the_master)
 
         # The volume sends the reader back to the master, and names the location to avoid.
         url, place = remove_replica(store, store.volumes[0], "/k")
-        answer = self.expect(fetch("GET", url, follow=False), 302)
-        self.assertEqual(answer.headers["location"], "%s/k?avoid=%s" % (store.url, place.replace(":", "%3A")))
+        redirect = self.expect(fetch("GET", url, follow=False), 302)
+        encoded_place = place.replace(":", "%3A")
+        self.assertEqual(redirect.headers["location"], f"{store.url}/k?avoid={encoded_place}")
         self.assertEqual(fetch("GET", url).body, b"value")
 
     def test_a_reader_of_a_disk_that_has_just_gone_gets_another_replica(self):
@@ -43,7 +47,9 @@ class OneMaster(ClusterTest):
         os.rename(os.path.join(volume.dir, disk), store.path("unmounted"))
         wait_for("the volume misses the disk",
                  lambda: store.admin("/admin/health", volume)["subvolumes"][disk]["state"] == "missing")
-        self.assertEqual(self.expect(fetch("GET", volume.url + "/" + path), 200).body, b"value")
+
+        response = self.expect(fetch("GET", volume.url + "/" + path), 200)
+        self.assertEqual(response.body, b"value")
 
 
 class TwoMasters(MastersTest):
@@ -51,6 +57,8 @@ class TwoMasters(MastersTest):
         store = self.new_masters(masters=2, volumes=2)
         frozen = store.followers()[0]
         other = store.writer()  # This is the leader.
+
+        # The master that will freeze comes first in the volumes' list.
         for volume in store.volumes:
             volume.stop()
             volume.argv += ["--master", frozen.address + "," + other.address]

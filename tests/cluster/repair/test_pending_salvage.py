@@ -18,22 +18,25 @@ from s3 import MIB, files_of, with_endpoint
 from waiting import wait_for
 
 BLOCK = 32 * 1024  # Each block of this size has its own checksum.
+RELEASE_1_6_0 = "dd3da6e7"  # A commit of that release.
 
 
 class PendingSalvage(LateTest):
     def start_store(self, replicas, release=None):
+        """Starts `self.cluster`, and opens the upload `self.unfinished`, which keeps MD5s pending."""
         options = with_endpoint("--grace=0s", volumes=replicas, replicas=replicas, volume_options=ON_ANY_EXT4,
                                 start=False)
         self.cluster = self.new_cluster(**options)
-        for server in (self.cluster.master, *self.cluster.volumes) if release else ():
-            server.argv = from_release(release, server.argv)
+        if release:
+            for server in self.cluster.servers():
+                server.argv = from_release(release, server.argv)
 
         start(self.cluster)
         self.use_new_bucket(self.cluster.master)
         self.unfinished = self.postpone_md5s(self.cluster)
 
     def store_pending_object(self, replicas, release=None):
-        """Stores the object, and returns its files."""
+        """Starts a store, stores the object as `self.key`, and returns its files."""
         self.start_store(replicas, release)
         self.key = self.put_with_pending_md5(self.cluster)
         return files_of(self.cluster, self.key)
@@ -44,12 +47,12 @@ class PendingSalvage(LateTest):
         fetch("GET", url_of(self.cluster, path), None, {"Larder-Internal": "1", "Range": f"bytes={offset}-"})
         wait_for("the file is in the quarantine", lambda: not pathlib.Path(path).exists())
 
-    def stop_master(self):
+    def kill_master(self):
         """Kills the master, because the end of the open upload would let it compute the MD5."""
         self.cluster.client.close()
         self.cluster.master.kill()
 
-    def assert_repaired(self):
+    def close_upload_and_assert_repaired(self):
         """Lets the master compute the MD5, and checks that both replicas end up intact."""
         self.unfinished.close()
         self.assert_finished(self.cluster, self.key)
@@ -66,15 +69,17 @@ class PendingSalvage(LateTest):
         self.assertEqual(md5(saved.read_bytes()), md5(expected))
 
     def test_a_read_continues_on_another_replica(self):
-        paths = self.store_pending_object(replicas=2)
-        for number, path in enumerate(paths):
-            for mebibytes in 3, 6:
-                flip_in_file(path, (mebibytes + number) * MIB)
+        first, second = self.store_pending_object(replicas=2)
+        flip_in_file(first, at=3 * MIB)
+        flip_in_file(second, at=4 * MIB)
+        flip_in_file(first, at=6 * MIB)
+        flip_in_file(second, at=7 * MIB)
 
-        self.assertEqual(md5(self.ok(self.s3.get(self.key)).body), MD5)
-        self.assert_repaired()
+        response = self.ok(self.s3.get(self.key))
+        self.assertEqual(md5(response.body), MD5)
+        self.close_upload_and_assert_repaired()
 
-    def test_different_parts_go_bad_while_the_upload_is_open(self):
+    def test_different_parts_that_go_bad_before_the_completion_are_repaired(self):
         self.start_store(replicas=2)
         if not is_on_ext4(self.cluster.volumes[0]):
             self.skipTest("needs a temporary directory on ext4")
@@ -90,38 +95,41 @@ class PendingSalvage(LateTest):
 
         self.ok(self.s3.complete(self.key, upload, PARTS))
 
-        self.assertEqual(md5(self.ok(self.s3.get(self.key)).body), MD5)
-        self.assert_repaired()
+        response = self.ok(self.s3.get(self.key))
+        self.assertEqual(md5(response.body), MD5)
+        self.close_upload_and_assert_repaired()
 
     def test_a_vote_repairs_a_block_that_is_bad_everywhere(self):
         """A vote compares the corrupt files byte by byte. Here they are corrupt at opposite ends of a
         block."""
         paths = self.store_pending_object(replicas=2)
-        self.stop_master()
+        self.kill_master()
         self.quarantine(paths[0], MIB)
         self.quarantine(paths[1], MIB + BLOCK - 1)
 
         self.cluster.start_master()
-        self.assert_repaired()
+        self.close_upload_and_assert_repaired()
 
-    def test_only_one_replica_has_the_md5(self):
+    def test_replicas_are_combined_if_only_one_of_them_has_the_md5(self):
         paths = self.store_pending_object(replicas=2)
-        self.stop_master()
+        self.kill_master()
         # Only the first volume server is told to compute the MD5.
         self.ok(fetch("POST", url_of(self.cluster, paths[0]), b"", {"Larder-MD5": "compute"}))
 
-        for number, path in enumerate(paths):
-            for offset in range(1, 8):  # These are too many for a vote.
-                flip_in_file(path, offset * MIB + number * MIB // 2)
-            self.quarantine(path, number * BLOCK)
+        # The replicas are corrupt in different blocks, which are too many for a vote.
+        for mebibytes in range(1, 8):
+            flip_in_file(paths[0], at=mebibytes * MIB)
+            flip_in_file(paths[1], at=mebibytes * MIB + MIB // 2)
+        self.quarantine(paths[0], offset=0)
+        self.quarantine(paths[1], offset=BLOCK)
 
         self.cluster.start_master()
-        self.assert_repaired()
+        self.close_upload_and_assert_repaired()
 
     def test_an_upgrade_repairs_what_1_6_0_has_given_up(self):
-        paths = self.store_pending_object(replicas=2, release=build_release("dd3da6e7"))
-        for number, path in enumerate(paths):
-            self.quarantine(path, (1 + 5 * number) * MIB)
+        paths = self.store_pending_object(replicas=2, release=build_release(RELEASE_1_6_0))
+        self.quarantine(paths[0], offset=MIB)
+        self.quarantine(paths[1], offset=6 * MIB)
         self.unfinished.close()
         wait_for("the object is lost",
                  lambda: self.key in self.cluster.run_larder("lost", exit_status=ANY).stdout)
@@ -135,12 +143,12 @@ class PendingSalvage(LateTest):
         self.cluster.run_larder("repair")
 
         self.use_new_bucket(self.cluster.master)
-        self.assert_repaired()
+        self.close_upload_and_assert_repaired()
 
-    def test_the_index_is_lost_too(self):
+    def test_quarantined_replicas_are_combined_after_a_rebuild(self):
         paths = self.store_pending_object(replicas=2)
         store = self.cluster
-        self.stop_master()
+        self.kill_master()
         self.quarantine(paths[0], MIB)
         self.quarantine(paths[1], 6 * MIB)
 
@@ -148,7 +156,7 @@ class PendingSalvage(LateTest):
         store.run_larder("rebuild", "--db", store.path("index"), "--replicas=2", "--subvolumes=2",
                          "--volumes", ",".join(store.names()), exit_status=1)
         store.start_master()
-        self.assert_repaired()
+        self.close_upload_and_assert_repaired()
 
     def test_an_earlier_object_in_the_quarantine_does_not_return(self):
         [path] = self.store_pending_object(replicas=1)
