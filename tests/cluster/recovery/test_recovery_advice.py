@@ -12,24 +12,26 @@ class Verify(BackupTest):
             refusal = store.run_larder("verify", "--masters", option, exit_status=2)
             self.assertIn(option + " cannot be used with --masters", refusal.stderr)
 
-    def test_repair_after_a_disk_was_replaced(self):
+    def test_a_repair_names_the_command_that_accepts_a_replaced_disk(self):
         store = self.new_cluster(volumes=2)
         self.expect(store.put("/k", b"value"), 201)
         backup, _ = self.backup(store)
 
         # The index and one disk are lost.
         self.lose_index(store)
-        store.volumes[0].stop()
-        shutil.rmtree(store.volumes[0].dir)
-        store.volumes[0].start()
+        replaced = store.volumes[0]
+        replaced.stop()
+        shutil.rmtree(replaced.dir)
+        replaced.start()
+
+        # The restored master refuses the empty disk as "foreign", because the backup knows another disk.
         self.restore(store, backup)
         store.start_master(ready=False)
-        # The master refuses the empty disk, because it is not the one that the backup knows.
-        wait_state(store, store.volumes[0], "foreign")
+        wait_state(store, replaced, "foreign")
 
         # The repair fails with a command to run, and succeeds after that command.
         advice = store.run_larder("verify", "--repair", exit_status=2).stderr
-        self.assertIn("'larder add-volume --replace %s'" % store.names()[0], advice)
-        store.run_larder("add-volume", "--replace", store.names()[0])
-        self.repair(store)
+        self.assertIn(f"'larder add-volume --replace {replaced.address}'", advice)
+        store.run_larder("add-volume", "--replace", replaced.address)
+        store.run_larder("verify", "--repair")
         self.assertEqual(self.expect(store.get("/k"), 200).body, b"value")

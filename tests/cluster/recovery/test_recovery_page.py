@@ -5,6 +5,7 @@ A test supplies functions instead of the `systemctl` lines. With shards, each ma
 of the keys.
 """
 import collections
+import dataclasses
 import os
 import unittest
 
@@ -18,9 +19,10 @@ from waiting import wait_for
 
 PAGE = "tools/manual/larder-recovery.7.md"
 SERVICES = "tools/manual/larder-services.7.md"
-CHECK, INDEX = "Check that all is well", "Restore or rebuild the index"
-# The commands that a reader skips to take each way through that procedure.
-RESTORE, REBUILD = ["larder rebuild"], ["larder restore", "--repair"]
+
+# These are the headings of the procedures. This file runs the first two.
+CHECK = "Check that all is well"
+INDEX = "Restore or rebuild the index"
 # clients/machine_jobs/test_new_index.py runs these two.
 SERVER_INDEX = ["Restore the index from a backup", "Rebuild the index from the objects"]
 ERASE = "Before you erase an old disk"  # clients/machine_jobs/test_recover_command.py runs this one.
@@ -34,52 +36,79 @@ LOSS = "Acknowledge a loss"  # test_acknowledged_losses.py runs this one.
 ETCD = ["etcd has reached its quota", "etcd was lost or rolled back"]  # No test follows their text.
 
 
+@dataclasses.dataclass
+class Way:
+    """A way through the procedure INDEX. The reader skips the commands that contain a string in `skips`."""
+
+    rebuilds: bool
+    skips: list
+
+
+RESTORE = Way(rebuilds=False, skips=["larder rebuild"])
+REBUILD = Way(rebuilds=True, skips=["larder restore", "--repair"])
+REBUILD_AND_REPAIR = Way(rebuilds=True, skips=["larder restore"])
+
+
 def index_of(master):
     return master.argv[master.argv.index("--db") + 1]
 
 
-def follow_procedure(store, master, start, skip, shard=None):
-    """Recovers the index of one master, without the commands that contain a string in `skip`."""
+def follow_procedure(store, master, start, way, shard=None):
+    """Recovers the index of one master. start() takes the place of `systemctl start`."""
     instead = {}
-    for line in (line for step in procedures.steps(SERVICES, INDEX) for line in step):
-        if line.startswith("systemctl "):
-            instead[line] = {"stop": master.stop, "start": start}[line.split()[1]]
-        elif any(text in line for text in skip):
-            instead[line] = lambda: None
+    for step in procedures.steps(SERVICES, INDEX):
+        for line in step:
+            if line.startswith("systemctl stop"):
+                instead[line] = master.stop
+            elif line.startswith("systemctl start"):
+                instead[line] = start
+            elif any(text in line for text in way.skips):
+                instead[line] = lambda: None
 
-    options = ["--shard", shard] if shard else []
-    if "larder restore" in skip:
-        options += ["--join", store.url] if shard else ["--volumes", ",".join(store.names())]
-    procedures.run(store, SERVICES, INDEX, {"INDEX": index_of(master), "OPTIONS": options}, instead)
+    options = []
+    if shard:
+        options += ["--shard", shard]
+    if way.rebuilds and shard:
+        options += ["--join", store.url]
+    elif way.rebuilds:
+        options += ["--volumes", ",".join(store.names())]
+    procedures.run(store, SERVICES, INDEX, fill={"INDEX": index_of(master), "OPTIONS": options},
+                   instead=instead)
 
 
 class RecoveryPageTest(ShardsTest):
     def store_with_backup(self, shards, **options):
-        """Returns a store in which keys were added and deleted after a backup."""
+        """Returns a store in which keys were added and deleted after a backup. `self.objects` has the keys
+        and the contents that remain."""
         store = self.new_store(shards=shards, master_options=["--grace", "0s"], **options)
         self.objects = {}
-        for i in range(12):
-            if i == 6:
-                store.run_larder("backup", store.path("index.backup"))
-            self.objects[b"/k%d" % i] = b"object %d" % i
-            self.expect(store.put("/k%d" % i, b"object %d" % i), 201)
+
+        def put_objects(numbers):
+            for number in numbers:
+                content = b"object %d" % number
+                self.expect(store.put(f"/k{number}", content), 201)
+                self.objects[b"/k%d" % number] = content
+
+        put_objects(range(6))
+        store.run_larder("backup", store.path("index.backup"))
+        put_objects(range(6, 12))
         self.expect(store.delete("/k0"), 204)
         del self.objects[b"/k0"]
         store.wait_idle()
         return store
 
-    def recover(self, store, master, skip, shard=None):
+    def recover(self, store, master, way, shard=None):
         """Deletes the master's index, follows the procedure, and checks the store."""
         store.lose_index(master)
 
         def start():  # systemctl returns when the master is ready, or after five seconds
             with racing():  # A restored shard leaves the status partial until a later step.
                 master.start()
-            if "larder restore" in skip:
+            if way.rebuilds:
                 wait_for("the master is ready", lambda: store.admin("/admin/status", master)["ready"])
                 store.wait_connected()
 
-        follow_procedure(store, master, start, skip, shard)
+        follow_procedure(store, master, start, way, shard)
         self.assert_intact(store)
 
     def assert_intact(self, store):
@@ -91,8 +120,10 @@ class RecoveryPageTest(ShardsTest):
         found = collections.defaultdict(list)
         for volume in store.volumes:
             for path in store.files(volume):
+                _, _, path_on_disk = path.partition("/")
+                key = key_of_path(path_on_disk)[0]
                 with open(os.path.join(volume.dir, path), "rb") as file:
-                    found[key_of_path(path.partition("/")[2])[0]].append((volume.name, file.read()))
+                    found[key].append((volume.name, file.read()))
         self.assertEqual(found, {key: [(volume.name, data) for volume in store.volumes]
                                  for key, data in self.objects.items()})
 
@@ -104,43 +135,55 @@ class RecoveryPageTest(ShardsTest):
         separate = procedures.headings(SERVICES, blocks=True)
         self.assertEqual(separate[separate.index(INDEX):], [INDEX, *ETCD])
 
-    def test_one_index(self):
+    def test_a_single_index_is_restored_rebuilt_and_checked(self):
         store = self.store_with_backup(shards=1)
         self.recover(store, store.master, RESTORE)
         self.recover(store, store.master, REBUILD)
 
         # The check repairs a missing replica.
-        os.remove(os.path.join(store.volumes[0].dir, store.files(store.volumes[0])[0]))
-        procedures.assert_shown(PAGE, CHECK, procedures.run(store, PAGE, CHECK))
+        volume = store.volumes[0]
+        replica = store.files(volume)[0]
+        os.remove(os.path.join(volume.dir, replica))
+        output = procedures.run(store, PAGE, CHECK)
+        procedures.assert_shown(PAGE, CHECK, output)
         self.assert_intact(store)
 
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
-    def test_cluster(self):
+    def test_the_index_of_a_leader_and_its_follower_is_restored_and_rebuilt(self):
         store = self.store_with_backup(shards=1, kind=Groups, masters=2, etcds=1)
         first, second = store.masters
 
-        def start():
+        def lose_both_indexes(new_prefix):
+            """A recovered index begins a new cluster, under a new prefix in etcd."""
+            for master in store.masters:
+                store.lose_index(master)
+                master.argv += ["--cluster-prefix", new_prefix]
+
+        def start_both():
             first.start()
             wait_for("the first master is the leader", lambda: store.report(first)["writes"])
             second.start()
-            if way == REBUILD:
-                wait_for("the master is ready", lambda: store.admin("/admin/status", first)["ready"])
 
-        # Each recovered index begins a new cluster, under a new prefix in etcd.
-        for prefix, way in ("/restored", RESTORE), ("/rebuilt", REBUILD):
-            for master in store.masters:
-                store.lose_index(master)
-                master.argv += ["--cluster-prefix", prefix]
-            follow_procedure(store, first, start, way)
-            self.assert_intact(store)
+        def start_both_and_wait_until_ready():
+            start_both()
+            wait_for("the master is ready", lambda: store.admin("/admin/status", first)["ready"])
 
-    def test_shards(self):
+        # A restored index becomes ready only in a later step of the procedure.
+        lose_both_indexes(new_prefix="/restored")
+        follow_procedure(store, first, start_both, RESTORE)
+        self.assert_intact(store)
+
+        lose_both_indexes(new_prefix="/rebuilt")
+        follow_procedure(store, first, start_both_and_wait_until_ready, REBUILD)
+        self.assert_intact(store)
+
+    def test_the_index_of_one_shard_is_restored_and_rebuilt(self):
         store = self.store_with_backup(shards=2)
         self.recover(store, store.shards[1], RESTORE, shard="2")
         # If only one shard is lost, its rebuilt index must be complete even without the last step.
         self.recover(store, store.shards[1], REBUILD, shard="2")
 
-    def test_several_shards(self):
+    def test_the_indexes_of_two_shards_are_rebuilt_in_turn(self):
         store = self.store_with_backup(shards=3)
         second, third = store.shards[1:]
         for master in second, third:
@@ -148,11 +191,10 @@ class RecoveryPageTest(ShardsTest):
         # The last step waits until all shards are running.
         follow_procedure(store, second, second.start, REBUILD, shard="2")
         with racing():  # The status stays partial until the index is repaired.
-            # This is a rebuild that includes the last step, `larder verify --repair`.
-            follow_procedure(store, third, third.start, ["larder restore"], shard="3")
+            follow_procedure(store, third, third.start, REBUILD_AND_REPAIR, shard="3")
             self.assert_intact(store)
 
-    def test_all_shards(self):
+    def test_one_rebuild_replaces_the_indexes_of_all_shards(self):
         store = self.store_with_backup(shards=2)
         store.lose_index(store.shards[1])
         self.recover(store, store.master, REBUILD)

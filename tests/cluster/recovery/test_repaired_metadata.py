@@ -33,21 +33,33 @@ def files_with_lock(store, volume):
 class RepairedMetadata(RebuildTest):
     def add_volume(self, store):
         volume = store.new_volume()
-        store.run_larder("add-volume", store.names()[-1])
+        store.run_larder("add-volume", volume.address)
         wait_state(store, volume, "up")
 
     def test_a_new_replica_gets_the_lock_that_its_source_has_lost(self):
         store = self.start_s3_store(volumes=1)
-        keys = []
-        for size in (5, 100000):  # The target fetches a large object directly from the source.
-            for damage in ("lost", "altered"):
-                keys.append("%s/%s-%d" % (self.bucket, damage, size))
-                self.ok(self.s3.put(keys[-1], b"x" * size, LOCKED))
-                path, = files_with_lock(store, store.volumes[0])
-                if damage == "lost":
-                    os.removexattr(path, FIELDS)
-                else:
-                    os.setxattr(path, FIELDS, os.getxattr(path, FIELDS).replace(b"COMPLIANCE", b"GOVERNANCE"))
+
+        def remove_lock(path):
+            os.removexattr(path, FIELDS)
+
+        def weaken_lock(path):
+            fields = os.getxattr(path, FIELDS)
+            os.setxattr(path, FIELDS, fields.replace(b"COMPLIANCE", b"GOVERNANCE"))
+
+        def put_and_spoil(name, size, spoil):
+            key = f"{self.bucket}/{name}"
+            self.ok(self.s3.put(key, b"x" * size, LOCKED))
+            [path] = files_with_lock(store, store.volumes[0])  # The earlier files have lost their locks.
+            spoil(path)
+            return key
+
+        # The target of a drain fetches a large object directly from the source.
+        keys = [
+            put_and_spoil("lost-small", size=5, spoil=remove_lock),
+            put_and_spoil("altered-small", size=5, spoil=weaken_lock),
+            put_and_spoil("lost-large", size=100000, spoil=remove_lock),
+            put_and_spoil("altered-large", size=100000, spoil=weaken_lock),
+        ]
 
         # The drain writes the locks from the index, so a rebuild finds them.
         self.add_volume(store)
@@ -55,7 +67,8 @@ class RepairedMetadata(RebuildTest):
         wait_for("the old replicas are gone", lambda: not store.files(store.volumes[0]))
         self.rebuild(store)
         self.read_back(keys[0])  # This waits until the master serves reads.
-        self.assertEqual([self.lock_of(key) for key in keys], [("COMPLIANCE", LATE, None)] * 4)
+        for key in keys:
+            self.assertEqual(self.lock_of(key), ("COMPLIANCE", LATE, None), key)
 
     def test_sidecars_and_settings_are_rewritten_to_another_volume(self):
         store = self.start_s3_store(volumes=1)
@@ -65,26 +78,33 @@ class RepairedMetadata(RebuildTest):
         self.ok(self.s3.put(other, versioning("Enabled"), versioning=""))
         store.settle()
         lost = store.volumes[0]
-        # These prefixes select the one sidecar, and the settings of the two buckets.
-        contents = set(map(self.read, files_of(store, "/admin/s3/h") + files_of(store, "/admin/s3/c/")))
-        self.assertEqual(len(contents), 3)
+        sidecars = files_of(store, "/admin/s3/h")
+        settings = files_of(store, "/admin/s3/c/")
+        contents = {self.read(path) for path in sidecars + settings}
+        self.assertEqual(len(contents), 3)  # There are one sidecar and the settings of two buckets.
 
         # The only volume with the sidecar and the settings is lost, and the master writes them again.
         self.add_volume(store)
         lost.kill()
-        store.run_larder("remove-volume", "--lost", "--yes", store.names()[0])
+        store.run_larder("remove-volume", "--lost", "--yes", lost.address)
+        survivor = store.volumes[1]
         wait_for("the other volume has them",
-                 lambda: contents <= set(map(self.read, paths_on(store, store.volumes[1]))))
+                 lambda: contents.issubset(self.read(path) for path in paths_on(store, survivor)))
 
+        # The bucket accepts writes, and the volume's own list of the store's volumes lacks the lost one.
         self.ok(self.s3.put(other + "/k", b"value"))
-        member_list = os.path.join(store.volumes[1].dir, ".larder/members")
-        wait_for("the other volume knows of the removal", lambda: os.path.exists(member_list)
-                 and lost.address not in str(json.loads(self.read(member_list))["volumes"]))
+        member_list = os.path.join(survivor.dir, ".larder/members")
+
+        def knows_of_the_removal():
+            members = json.loads(self.read(member_list))
+            return lost.address not in str(members["volumes"])
+
+        wait_for("the other volume knows of the removal", knows_of_the_removal, ignoring=FileNotFoundError)
 
         # A rebuild from the other volume finds the settings.
         self.lose_index(store)
         store.run_larder("rebuild", "--db", store.path("index"), "--replicas", "1",
-                         "--subvolumes", str(store.subvolumes), "--volumes", store.names()[1])
+                         "--subvolumes", str(store.subvolumes), "--volumes", survivor.address)
         store.volumes.remove(lost)
         store.start_master()
         self.assertEqual(text(self.read_back(other, versioning=""), "Status"), "Enabled")

@@ -18,16 +18,19 @@ MAY_BE_NEWER = ": a file that is not served may be newer"
 
 
 class RestartedKeys(S3Test, BackupTest):
-    def start_with_fake_clock(self):
+    def start_store_with_a_slow_volume_clock(self, seconds_behind):
         store = self.new_cluster(**with_endpoint(volumes=1), start=False)
         self.cluster = store
-        self.clock = Clock(store.path("clock"))
-        self.clock.apply_to(store.volumes[0])
+        clock = Clock(store.path("clock"))
+        clock.apply_to(store.volumes[0])
         store.volumes[0].start()
         store.start_master()
         self.use_new_bucket(store.master)
+        clock.shift(-seconds_behind)
+        return store
 
     def write(self, key, *values):
+        """Stores each value in turn under the key."""
         for value in values:
             self.ok(self.s3.put(key, value))
 
@@ -39,19 +42,12 @@ class RestartedKeys(S3Test, BackupTest):
         self.cluster.settle()
         return backup
 
-    def check_restore(self, backup, *keys, status=0):
-        """Restores the backup, expects `status` from the repair, and checks that each key contains "last"."""
-        self.cluster.settle()
-        self.lose_index(self.cluster)
-        self.start_restored(self.cluster, backup)
-        self.repair(self.cluster, status=status)
-        self.verify(self.cluster)
-        for key in keys:
-            self.assert_object(key, b"last")
-
     def test_a_restored_index_does_not_serve_the_earlier_object(self):
-        self.cluster = store = self.start_s3_store(volumes=2, replicas=2)
-        gone, left = keys = self.bucket + "/gone", self.bucket + "/left"
+        store = self.start_s3_store(volumes=2, replicas=2)
+        self.cluster = store
+        gone = self.bucket + "/gone"  # No file of its earlier object will remain.
+        left = self.bucket + "/left"  # One file of its earlier object will remain.
+        keys = [gone, left]
         for key in keys:
             self.write(key, b"first", b"second")
         store.settle()
@@ -72,20 +68,31 @@ class RestartedKeys(S3Test, BackupTest):
             self.expect(store.get(key), 503)
             self.expect(self.s3.get(key), 503)
 
-    def test_the_volumes_clock_is_slow(self):
-        self.start_with_fake_clock()
-        self.clock.shift(-600)
-        overwritten, unlinked = self.bucket + "/overwritten", self.bucket + "/unlinked"
+    def test_the_new_objects_are_kept_although_the_volumes_clock_is_slow(self):
+        store = self.start_store_with_a_slow_volume_clock(seconds_behind=600)
+        overwritten = self.bucket + "/overwritten"
+        unlinked = self.bucket + "/unlinked"
         self.write(overwritten, b"first", b"second")
         self.write(unlinked, b"first")
-        self.expect(self.cluster.request("UNLINK", unlinked), 204)
-        backup = self.back_up_and_delete(overwritten, unlinked)
-        for key in (overwritten, unlinked):
-            self.write(key, b"last")
-        self.check_restore(backup, overwritten, unlinked, status=1)
+        self.expect(store.request("UNLINK", unlinked), 204)
 
-    def test_the_new_object_is_only_on_a_volume_that_is_left_out(self):
-        self.cluster = store = self.start_s3_store(volumes=2, replicas=1)
+        # Both keys are deleted and written again after the backup.
+        backup = self.back_up_and_delete(overwritten, unlinked)
+        self.write(overwritten, b"last")
+        self.write(unlinked, b"last")
+        store.settle()
+
+        self.lose_index(store)
+        self.start_restored(store, backup)
+        self.repair(store, status=1)
+
+        self.verify(store)
+        self.assert_object(overwritten, b"last")
+        self.assert_object(unlinked, b"last")
+
+    def test_a_new_object_on_a_skipped_volume_is_reported_and_can_be_adopted(self):
+        store = self.start_s3_store(volumes=2, replicas=1)
+        self.cluster = store
         key = self.bucket + "/k"
         self.write(key, b"first")
         holder = store.volume_of(store.record(key)["volumes"][0])

@@ -13,10 +13,12 @@ class RestoredOrphans(RebuildTest):
     def test_an_orphan_from_before_the_backup_is_reported(self):
         store = self.start_s3_store(volumes=1)
         key = self.plain_bucket("/plain") + "/k"
-        for value in (b"first", b"second"):
-            self.ok(self.s3.put(key, value))
+        self.ok(self.s3.put(key, b"first"))
+        self.ok(self.s3.put(key, b"second"))
         store.settle()
-        orphan, = files_of(store, key)
+
+        # By the time of the backup, the index has forgotten the second version's file.
+        [orphan] = files_of(store, key)
         os.link(orphan, store.path("orphan"))  # The link preserves the file when the overwrite removes it.
         self.ok(self.s3.put(key, b"third"))
         store.settle()
@@ -29,6 +31,8 @@ class RestoredOrphans(RebuildTest):
         self.lose_index(store)
         os.makedirs(os.path.dirname(orphan), exist_ok=True)
         os.rename(store.path("orphan"), orphan)
+
         self.start_restored(store, backup)
         repair = store.run_larder("verify", "--repair", exit_status=1)
+
         self.assertIn(key + ": kept, but it may be", repair.stderr)

@@ -11,17 +11,20 @@ from supervised import ServerTest, objects, wipe
 from waiting import wait_for
 
 # These are tar's arguments for the two halves.
-INDEX, REST = ["a/index"], ["--exclude=a/index", "a"]
+INDEX = ["a/index"]
+REST = ["--exclude=a/index", "a"]
+
 REMEDY = "restored from a tar file or snapshot, run 'larder verify --repair --adopt'"
 
 # The disk saves its owner every few seconds, so the owner is copied before the index. A later owner would
 # show the master that its index is outdated, and the status would then name another remedy.
 OWNER = "a/volume/.larder/owner"
-INDEX_FIRST = [OWNER, *INDEX], ["--exclude=" + OWNER, *REST]
+OWNER_AND_INDEX = [OWNER, *INDEX]
+REST_WITHOUT_OWNER = ["--exclude=" + OWNER, *REST]
 
 
 class TarCopy(ServerTest):
-    def append_to_archive(self, store, options, part):
+    def append_to_archive(self, store, part, options):
         """A file may change or vanish while tar reads it, which gives the exit status 1."""
         run_command("tar", "-C", store.top, *options, "-rf", store / "copy.tar", *part, exit_status=(0, 1))
 
@@ -45,24 +48,32 @@ class TarCopy(ServerTest):
         store.settle()
         return changed
 
-    def restore_mismatched_copy(self, first, second, *options):
+    def restore_mismatched_copy(self, first, second, options):
         """Archives the part `first`, overwrites five objects, archives `second`, and starts from the
-        archive."""
+        archive. Returns the store, all original objects, and the five new ones. `options` are tar's."""
         store, before = self.filled_store()
-        self.append_to_archive(store, options, first)
+        self.append_to_archive(store, first, options)
         changed = self.overwrite_five(store, before)
-        self.append_to_archive(store, options, second)
+        self.append_to_archive(store, second, options)
 
         self.unpack(store, *options)
         store.start("a")
         # For the five overwritten objects, the index refers to files that the copy lacks.
-        self.assertEqual([store.request("GET", key).status for key in before], [503] * 5 + [200] * 7)
+        for key in changed:
+            self.expect(store.request("GET", key), 503)
+        for key in before.keys() - changed.keys():
+            self.expect(store.request("GET", key), 200)
         return store, before, changed
 
+    def wait_until_status_names(self, store, remedy):
+        def read_status():
+            return store.run_larder("status", exit_status=ANY).stdout
+
+        wait_for("the status names the remedy", lambda: remedy in read_status(), every=0.1, ignoring=OSError,
+                 explain=read_status)
+
     def follow_advice(self, store):
-        wait_for("the status names the remedy",
-                 lambda: REMEDY in store.run_larder("status", exit_status=ANY).output, every=0.1,
-                 ignoring=OSError)
+        self.wait_until_status_names(store, REMEDY)
         return store.run_larder("verify", "--repair", "--adopt", exit_status=ANY)
 
     def assert_restored(self, store, expected):
@@ -70,33 +81,41 @@ class TarCopy(ServerTest):
         wait_for("the status has no problem",
                  lambda: not store.admin("status")["problems"], every=0.1, ignoring=OSError)
 
-    def test_the_index_is_older_than_the_objects(self):
-        store, before, changed = self.restore_mismatched_copy(*INDEX_FIRST, "--xattrs")
+    def test_adopt_repairs_an_index_that_is_older_than_the_objects(self):
+        store, before, changed = self.restore_mismatched_copy(
+            first=OWNER_AND_INDEX, second=REST_WITHOUT_OWNER, options=["--xattrs"])
+
         store.run_larder("scrub", "--wait", exit_status=ANY)  # It must keep the files that the remedy needs.
         self.follow_advice(store)
         self.assert_restored(store, before | changed)
 
-    def test_the_disk_shows_that_the_index_is_older(self):
+    def test_a_plain_repair_suffices_if_the_disk_shows_that_the_index_is_older(self):
         store, before = self.filled_store()
-        self.append_to_archive(store, ["--xattrs"], INDEX)
+        self.append_to_archive(store, INDEX, options=["--xattrs"])
         sequence = store.admin("status")["sequence"]
         changed = self.overwrite_five(store, before)
-        wait_for("the disk has saved a later sequence number",
-                 lambda: int((store / OWNER).read_text().split()[2]) > sequence, every=0.1, ignoring=OSError)
-        self.append_to_archive(store, ["--xattrs"], REST)
+
+        def saved_sequence():
+            third_word = (store / OWNER).read_text().split()[2]
+            return int(third_word)
+
+        wait_for("the disk has saved a later sequence number", lambda: saved_sequence() > sequence,
+                 every=0.1, ignoring=OSError)
+        self.append_to_archive(store, REST, options=["--xattrs"])
 
         self.unpack(store, "--xattrs")
         store.start("a")
-        wait_for("the status names the remedy",
-                 lambda: "'larder verify --repair'" in store.run_larder("status", exit_status=ANY).output,
-                 every=0.1, ignoring=OSError)
+        self.wait_until_status_names(store, "'larder verify --repair'")
         store.run_larder("verify", "--repair")
         self.assert_restored(store, before | changed)
 
-    def test_the_index_is_newer_than_the_objects(self):
-        store, before, _ = self.restore_mismatched_copy(REST, INDEX, "--xattrs")
+    def test_a_rebuild_replaces_an_index_that_is_newer_than_the_objects(self):
+        store, before, _ = self.restore_mismatched_copy(first=REST, second=INDEX, options=["--xattrs"])
+
+        # The new objects are not in the archive, so the repair can only report their keys.
         store.run_larder("scrub", "--wait", exit_status=ANY)
-        self.assertIn("in doubt", self.follow_advice(store).stdout)
+        repair = self.follow_advice(store)
+        self.assertIn("in doubt", repair.stdout)
 
         # The files are still there, so a rebuild from the archive brings back the earlier objects.
         self.assertEqual(store.holds("a", before), set(before))  # holds() returns the keys that have a file.
@@ -105,7 +124,11 @@ class TarCopy(ServerTest):
         store.start("a", "--replace", "a")
         self.assert_restored(store, before)
 
-    def test_the_copy_lacks_extended_attributes(self):
-        store, before, changed = self.restore_mismatched_copy(*INDEX_FIRST)
-        self.assertIn("metadata lost", self.follow_advice(store).stdout)
+    def test_a_copy_without_extended_attributes_loses_only_metadata(self):
+        store, before, changed = self.restore_mismatched_copy(
+            first=OWNER_AND_INDEX, second=REST_WITHOUT_OWNER, options=[])
+
+        repair = self.follow_advice(store)
+
+        self.assertIn("metadata lost", repair.stdout)
         self.assert_restored(store, before | changed)

@@ -13,6 +13,10 @@ from supervised import ServerTest, objects, snapshot
 from waiting import wait_for
 
 
+def unwrapped(text):
+    return " ".join(text.split())
+
+
 class OldDisksTest(ServerTest):
     def replace_first_disk(self, store, *args):
         """Renames the disk "a" to "old", and replaces it with an empty one, which rebuilds the index."""
@@ -20,14 +24,18 @@ class OldDisksTest(ServerTest):
         (store / "a").rename(store / "old")
         store.run(*args, "--replace", "a", "--setup-only")
         store.start(*args)
-        wait_for("the store is intact", lambda: "all is well" in store.run_larder(
-            "verify", "--settle", "1ms", exit_status=ANY).output, every=0.1, ignoring=OSError)
+
+        def is_intact():
+            verify = store.run_larder("verify", "--settle", "1ms", exit_status=ANY)
+            return "all is well" in verify.stdout
+
+        wait_for("the store is intact", is_intact, every=0.1, ignoring=OSError)
 
     def verify_old_disk(self, store, directory, *more_arguments, **options):
         return store.run_larder("verify", "--settle", "1ms", "--old-disk", store / directory, *more_arguments,
                                 **options)
 
-    def test_a_rebuild_has_missed_the_only_replicas(self):
+    def test_objects_that_a_rebuild_has_missed_are_named_with_their_files(self):
         store = self.local_machine()
         args = ["a", "b", "--replicas", "1"]
         store.start(*args)
@@ -38,29 +46,41 @@ class OldDisksTest(ServerTest):
         before = snapshot(store / "old")
 
         # `verify` names each missed object, with its disk and its file.
-        report = self.verify_old_disk(store, "old", exit_status=1).output
+        report = self.verify_old_disk(store, "old", exit_status=1).stdout
         found = re.findall(r"(?m)^unknown +(/photos/\S+) on ([^:,]+).*, in (\S+)$", report)
         self.assertEqual({key for key, _, _ in found}, lost)
         summary = self.verify_old_disk(store, "old/volume", "--json", exit_status=1).json()
         self.assertEqual(summary["problems"]["unknown"], len(lost))
 
         # Once those files have been uploaded, the old disk has nothing more to offer.
-        self.fill(store, {key: pathlib.Path(disk, path).read_bytes() for key, disk, path in found})
+        old_objects = {key: pathlib.Path(disk, path).read_bytes() for key, disk, path in found}
+        self.fill(store, old_objects)
         self.assert_readable(store, stored)
         self.assertIn("all is well", self.verify_old_disk(store, "old").stdout)
         self.assertEqual(snapshot(store / "old"), before)
 
-        # Wrong directories and options are refused.
+        # A directory that is not the top of an old volume is refused.
         (store / "unmounted").mkdir()
-        part = "old/volume" + file_path(min(lost))[:3]  # This is one subdirectory of the volume, such as /ab.
-        # The first is the running store's own disk, and the others are not the top of a volume.
-        for directory in "a", "unmounted", "old/volume/.larder", part:
-            refusal = self.verify_old_disk(store, directory, exit_status=2).output
-            self.assertIn("no volume with objects", " ".join(refusal.split()))
-        self.assertIn("No such file", store.run_larder("verify", "--old-disk", "", exit_status=2).stderr)
-        self.assertIn("needs a directory", store.run_larder("verify", "--old-disk", exit_status=2).stderr)
+        first_directory = file_path(min(lost)).split("/")[1]
+        wrong_directories = {
+            "the running store's own disk": "a",
+            "an empty mount point": "unmounted",
+            "the volume's hidden directory": "old/volume/.larder",
+            "a part of the volume": "old/volume/" + first_directory,
+        }
+        for name, directory in wrong_directories.items():
+            with self.subTest(name):
+                refusal = self.verify_old_disk(store, directory, exit_status=2)
+                self.assertIn("no volume with objects", unwrapped(refusal.stderr))
+
+        # The option needs a directory, and excludes two other options.
+        refusal = store.run_larder("verify", "--old-disk", "", exit_status=2)
+        self.assertIn("No such file", refusal.stderr)
+        refusal = store.run_larder("verify", "--old-disk", exit_status=2)
+        self.assertIn("needs a directory", refusal.stderr)
         for option in "--repair", "--without=127.0.0.1:1":
-            self.assertIn("cannot be used", self.verify_old_disk(store, "old", option, exit_status=2).stderr)
+            refusal = self.verify_old_disk(store, "old", option, exit_status=2)
+            self.assertIn("cannot be used", refusal.stderr)
 
     def test_old_disks_in_disorder(self):
         store = self.local_machine()
@@ -77,14 +97,17 @@ class OldDisksTest(ServerTest):
         (store / "two/lost+found").mkdir()
         (store / "two/lost+found/#12").write_text("object")
 
-        report = self.verify_old_disk(store, "one", store / "two", exit_status=2).output
+        verify = self.verify_old_disk(store, "one", store / "two", exit_status=2)
+
         # The object is reported once, with its newest generation, which is the suffix of a file's name.
-        self.assertEqual(re.findall(r"unknown +/lost .*generation (\d+)", report), ["9"])
-        for cause in "is not mounted", "fsck", "the check is not complete":
-            self.assertIn(cause, " ".join(report.split()))
+        self.assertEqual(re.findall(r"unknown +/lost .*generation (\d+)", verify.stdout), ["9"])
+        self.assertIn("is not mounted", unwrapped(verify.stderr))
+        self.assertIn("fsck", verify.stderr)
+        self.assertIn("the check is not complete", unwrapped(verify.stdout))
 
         # A copy without .larder is needed only once the store's own file is corrupt.
         shutil.copytree(store / "a/volume", store / "copy", ignore=shutil.ignore_patterns(".larder"))
         self.verify_old_disk(store, "copy")
         (store / f"a/volume{file_path('/kept')}").write_text("rotten")
-        self.assertIn("/kept", self.verify_old_disk(store, "copy", exit_status=1).stdout)
+        verify = self.verify_old_disk(store, "copy", exit_status=1)
+        self.assertIn("/kept", verify.stdout)
