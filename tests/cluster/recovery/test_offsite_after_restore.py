@@ -102,10 +102,12 @@ class Deletions(ServerTest):
 
         # A complete restore brings back photos/2, so no deletion is left to withhold.
         host.larder("offsite", "restore")
-        self.assertIn(" 0 deleted", host.larder("offsite", "run", "--once"))
+        output = host.larder("offsite", "run", "--once")
+        self.assertIn(" 0 deleted", output)
 
         # A client's deletion reaches the copy, unless the restore has undone it.
         host.larder("rm", "photos/0", "photos/1")
         host.larder("offsite", "restore", "photos/1")
-        self.assertIn(" 1 deleted", host.larder("offsite", "run", "--once"))
+        output = host.larder("offsite", "run", "--once")
+        self.assertIn(" 1 deleted", output)
         self.assertEqual(self.photos_in_the_copy(), ["1", "2"])

@@ -125,8 +125,11 @@ class Nights(CopyTest):
         # The four nights become 3, 2, 1 and 0 days old. Only the oldest has the original objects.
         for count in 1, 2, 3:
             self.age_nights(days=1, count=count)
-        self.assertIn("use --at " + self.nights()[0].name, self.offsite("restore", "docs/b/d", exit_status=1))
-        self.assertIn("verified 3 objects", self.offsite("restore", "--at", "3d", "--overwrite", "--yes"))
+        output = self.offsite("restore", "docs/b/d", exit_status=1)
+        self.assertIn("use --at " + self.nights()[0].name, output)
+
+        output = self.offsite("restore", "--at", "3d", "--overwrite", "--yes")
+        self.assertIn("verified 3 objects", output)
         self.assertEqual(self.objects_in_store(), stored)
 
     def test_a_change_of_metadata_leaves_the_earlier_night_alone(self):
@@ -134,7 +137,8 @@ class Nights(CopyTest):
         self.set_up_nightly_copy("b")
         self.put({"a": b"same"}, {"x-amz-meta-mtime": "2000", "x-amz-meta-draft": "2"})
         self.host.env["RCLONE_INPLACE"] = "true"  # This asks rclone to overwrite files in place.
-        self.assertIn("1 object copied", self.run_night())
+        output = self.run_night()
+        self.assertIn("1 object copied", output)
 
         first_night, second_night = self.nights()
         self.assertEqual((first_night / "docs/a").stat().st_mtime, 1000)
@@ -155,9 +159,14 @@ class Nights(CopyTest):
     def test_the_commands_explain_a_missing_list_night_or_directory(self):
         self.set_up_copy_without_list_or_nights()
 
-        self.assertIn("no list yet", self.offsite("check", exit_status=1))
-        self.assertIn("keeps no old versions", self.offsite("restore", "--at", "1d", exit_status=1))
-        self.assertIn("is mounted", self.offsite("check", self.target / "no", "--at", "1d", exit_status=1))
+        output = self.offsite("check", exit_status=1)
+        self.assertIn("no list yet", output)
+
+        output = self.offsite("restore", "--at", "1d", exit_status=1)
+        self.assertIn("keeps no old versions", output)
+
+        output = self.offsite("check", self.target / "no", "--at", "1d", exit_status=1)
+        self.assertIn("is mounted", output)
 
     def test_a_copy_without_a_list_is_linked_before_its_first_change(self):
         stored = self.set_up_copy_without_list_or_nights()
@@ -167,7 +176,9 @@ class Nights(CopyTest):
         shutil.rmtree(self.host.home / ".local/state")
         self.put({"a": b"later"})
         time.sleep(1)
-        self.assertIn("1 object copied", self.offsite("setup", self.target, "--nightly", "--keep", "30d"))
+        output = self.offsite("setup", self.target, "--nightly", "--keep", "30d")
+        self.assertIn("1 object copied", output)
+
         output = self.offsite("restore", "--at", self.nights()[0].name, "--overwrite", "--yes")
         self.assertIn("2 files unchecked", output)
         self.assertEqual(self.objects_in_store(), stored)
@@ -208,8 +219,11 @@ class Nights(CopyTest):
         like_exfat = ("strace", "-o", os.devnull, "-e", "inject=link,linkat:error=EPERM",
                       "-E", "LSAN_OPTIONS=detect_leaks=0")  # LeakSanitizer cannot run under strace.
         command = *like_exfat, f"{BIN}/larder", "offsite", "setup", self.target, "--nightly"
-        self.assertIn("cannot keep nights", self.host.run(*command, "--keep", "30d", exit_status=1))
-        self.assertIn("keeps no old versions", self.host.run(*command))
+        output = self.host.run(*command, "--keep", "30d", exit_status=1)
+        self.assertIn("cannot keep nights", output)
+
+        output = self.host.run(*command)
+        self.assertIn("keeps no old versions", output)
 
     def test_a_night_of_an_encrypted_copy_stays_unchanged_and_can_be_restored(self):
         """The target is an rclone remote of the type crypt, which encrypts names and contents."""
@@ -222,7 +236,8 @@ class Nights(CopyTest):
         [first] = self.nights()
         linked = files_below(first)
 
-        self.assertIn("1 object copied, 1 deleted", self.run_night())
+        output = self.run_night()
+        self.assertIn("1 object copied, 1 deleted", output)
         self.assertEqual(files_below(first), linked)
 
         output = self.offsite("restore", "--at", self.nights()[0].name, "--overwrite", "--yes")
@@ -238,7 +253,8 @@ class Nights(CopyTest):
         deep.mkdir(parents=True)
 
         self.run_night()
-        self.assertIn("Found 1 intact", self.offsite("check", self.nights()[-1]))
+        output = self.offsite("check", self.nights()[-1])
+        self.assertIn("Found 1 intact", output)
 
 
 @needs_rclone
@@ -265,11 +281,15 @@ class List(CopyTest):
         self.assertEqual(self.objects_in_store(), stored)
 
         # The restore has paused the copy job, and its failure leaves the job paused.
-        self.assertIn("paused", self.run_night(exit_status=1))
-        self.assertIn("last attempt failed", self.host.larder("status"))
+        output = self.run_night(exit_status=1)
+        self.assertIn("paused", output)
+
+        output = self.host.larder("status")
+        self.assertIn("last attempt failed", output)
 
         # --salvage restores the three bytes that are left of the truncated file.
-        self.assertNotIn("verified", self.offsite("restore", "docs/short", "--salvage", exit_status=1))
+        output = self.offsite("restore", "docs/short", "--salvage", exit_status=1)
+        self.assertNotIn("verified", output)
         self.assertEqual(self.objects_in_store()["short"], b"con")
 
     def test_a_file_that_a_power_cut_has_truncated_replaces_nothing(self):
@@ -298,14 +318,16 @@ class List(CopyTest):
         self.run_night()
 
         self.host.server.stop()
-        self.assertIn(f"Found {len(names)} intact", Host(self).larder("offsite", "check", self.target))
+        output = Host(self).larder("offsite", "check", self.target)
+        self.assertIn(f"Found {len(names)} intact", output)
 
     def test_a_restore_names_what_was_never_copied(self):
         self.set_up_nightly_copy("report")
         # Only "new" can be a file in the copy. The others collide with the file "report", have an empty path
         # component, or would leave their folder.
         self.put({"report/1": b"1", "a//b": b"2", "../@larder/up": b"4", "new": b"3"})
-        self.assertIn("both the object /docs/report and the folder", self.run_night(exit_status=1))
+        output = self.run_night(exit_status=1)
+        self.assertIn("both the object /docs/report and the folder", output)
         self.assertTrue(self.nights()[-1].name.endswith("-incomplete"))
         self.assertFalse((self.target / "@larder/up").exists())
         self.delete("report", "report/1", "new")
@@ -326,49 +348,61 @@ class List(CopyTest):
 
         self.assertRegex(first_output, "(?s)1 object copied.*corrupt in the copy: /docs/a")
         self.assertRegex(second_output, "(?s)1 object copied.*corrupt in the copy: /docs/b")
-        self.assertIn("Found 2 intact", self.offsite("check"))
+
+        output = self.offsite("check")
+        self.assertIn("Found 2 intact", output)
 
     def test_the_next_night_repairs_what_a_check_has_found(self):
         self.set_up_nightly_copy("a", "b", "c")
         self.flip_bit("docs/c")
         self.offsite("check", exit_status=1)
-        self.assertIn("such as /docs/c", self.offsite("status", exit_status=1))
+        output = self.offsite("status", exit_status=1)
+        self.assertIn("such as /docs/c", output)
 
-        self.assertIn("1 object copied", self.run_night())
+        output = self.run_night()
+        self.assertIn("1 object copied", output)
         self.assertEqual((self.target / "docs/c").read_bytes(), b"content of c")
         self.offsite("status")
 
     def test_the_next_night_replaces_a_file_that_someone_has_edited(self):
         self.set_up_nightly_copy("a", "b", "c")
         (self.target / "docs/c").write_text("CONTENT OF C")
-        self.assertIn("1 object copied", self.run_night())
+        output = self.run_night()
+        self.assertIn("1 object copied", output)
         self.assertEqual((self.target / "docs/c").read_bytes(), b"content of c")
 
     def test_a_corrupt_list_is_refused_and_replaced(self):
         self.set_up_nightly_copy("a")
         self.flip_bit("@larder/list")
         for command in "check", "restore":
-            self.assertIn("list in TARGET is corrupt", self.offsite(command, exit_status=1))
+            output = self.offsite(command, exit_status=1)
+            self.assertIn("list in TARGET is corrupt", output)
 
-        self.assertIn("0 objects copied", self.run_night())
-        self.assertIn("Found 1 intact", self.offsite("check"))
+        output = self.run_night()
+        self.assertIn("0 objects copied", output)
+
+        output = self.offsite("check")
+        self.assertIn("Found 1 intact", output)
 
     def test_a_write_during_the_copy_is_unchecked_until_the_next_night(self):
         self.set_up_nightly_copy("a", "b")
         self.put({"a": b"second", "gone": b"soon"})
         self.before_rclone("copy", f"echo third | {BIN}/larder put docs/a - && {BIN}/larder rm docs/gone")
         self.run_night()
-        self.assertIn("unchecked: /docs/a\nLeft 1 file unchecked", self.offsite("check"))
+        output = self.offsite("check")
+        self.assertIn("unchecked: /docs/a\nLeft 1 file unchecked", output)
 
         self.run_night()
-        self.assertIn("Found 2 intact", self.offsite("check"))
+        output = self.offsite("check")
+        self.assertIn("Found 2 intact", output)
 
     def test_a_night_during_the_check_causes_no_finding(self):
         self.set_up_nightly_copy("a", "b", "c")
         self.put({"a": b"CONTENT OF A"})
         self.delete("b")
         self.before_rclone("md5sum", f"{BIN}/larder offsite run --once")
-        self.assertIn("2 files unchecked", self.offsite("check"))
+        output = self.offsite("check")
+        self.assertIn("2 files unchecked", output)
 
     def test_unfinished_files_that_are_newer_than_the_list_are_named(self):
         """Old rclones leave such files on a full disk. The job had deleted "a" before it came back."""
@@ -392,11 +426,13 @@ class List(CopyTest):
         # While every `rclone copy` fails, the list still vouches for the earlier file.
         wrapper = self.wrap_rclone('if [[ " $* " == *" copy "* ]]; then exit 1; fi')
         self.run_night(exit_status=1)
-        self.assertRegex(self.offsite("check"), "(?s)may be outdated.*Found 1 intact")
+        output = self.offsite("check")
+        self.assertRegex(output, "(?s)may be outdated.*Found 1 intact")
 
         # The next night catches up on the overwrite.
         wrapper.unlink()
-        self.assertIn("1 object copied", self.run_night())
+        output = self.run_night()
+        self.assertIn("1 object copied", output)
 
     def test_a_continuous_copy_hides_no_fault_and_invents_none(self):
         self.put(dict.fromkeys(["a", "b", "c", "d"], b"first"))
@@ -416,13 +452,15 @@ class List(CopyTest):
         self.put({"a": b"later"})
         file = self.target / "docs/a"
         wait_for("the changes are copied", lambda: works("grep", "later", file))
-        self.assertRegex(self.offsite("check"), "(?s)1 newer file.*1 file unchecked")
+        output = self.offsite("check")
+        self.assertRegex(output, "(?s)1 newer file.*1 file unchecked")
         self.assertEqual([(night / "docs/a").read_bytes() for night in self.nights()], [b"first"] * 2)
 
         # Real faults are still found.
         self.flip_bit("docs/c")
         (self.target / "docs/d").unlink()
-        self.assertRegex(self.offsite("check", exit_status=1), "missing.*/docs/d\nchanged.*/docs/c\n")
+        output = self.offsite("check", exit_status=1)
+        self.assertRegex(output, "missing.*/docs/d\nchanged.*/docs/c\n")
 
     def test_a_copy_in_a_bucket_is_checked(self):
         site = Host(self).start_store()
@@ -435,9 +473,14 @@ class List(CopyTest):
         self.run_night()
 
         succeeded(site.s3.put("/copy/docs/b", b"wrong"))
-        self.assertIn("changed in the copy: /docs/b\nFound 2 intact", self.offsite("check", exit_status=1))
-        self.assertIn("1 object copied", self.run_night())
-        self.assertIn("Found 3 intact", self.offsite("check"))
+        output = self.offsite("check", exit_status=1)
+        self.assertIn("changed in the copy: /docs/b\nFound 2 intact", output)
+
+        output = self.run_night()
+        self.assertIn("1 object copied", output)
+
+        output = self.offsite("check")
+        self.assertIn("Found 3 intact", output)
 
 
 @needs_rclone
@@ -459,11 +502,13 @@ class Disk(CopyTest):
     def test_a_full_disk_keeps_its_nights(self):
         stored = self.set_up_nightly_copy("a", "b", "c")
         self.put({name: os.urandom(6 * MIB) for name in stored})  # The disk has only 16 MiB.
-        self.assertIn("removes no night", self.run_night(exit_status=1))
+        output = self.run_night(exit_status=1)
+        self.assertIn("removes no night", output)
 
         # The advice is the same if the disk has no free space at all.
         works("dd", "if=/dev/zero", f"of={self.target.parent}/rest", "bs=1k", "count=16k")
-        self.assertIn("removes no night", self.run_night(exit_status=1))
+        output = self.run_night(exit_status=1)
+        self.assertIn("removes no night", output)
         status = self.offsite("status", exit_status=1)
         self.assertIn("removes no night", status)
         lines_from_rclone = [line for line in status.splitlines() if "rclone" in line]
@@ -485,11 +530,15 @@ class Disk(CopyTest):
         self.target = self.mount(f"{self.image}.during")
         self.offsite("check", self.target)
         [first_night] = self.nights()
-        self.assertIn("Found 2 intact", self.offsite("check", first_night))
+        output = self.offsite("check", first_night)
+        self.assertIn("Found 2 intact", output)
 
         # A disk that was pulled just afterwards has both.
         self.target = self.mount(f"{self.image}.after")
         self.offsite("check", self.target)
         first_night, second_night = self.nights()
-        self.assertIn("Found 2 intact", self.offsite("check", first_night))
-        self.assertIn("Found 3 intact", self.offsite("check", second_night))
+        output = self.offsite("check", first_night)
+        self.assertIn("Found 2 intact", output)
+
+        output = self.offsite("check", second_night)
+        self.assertIn("Found 3 intact", output)

@@ -104,8 +104,11 @@ class Restore(ServerTest):
         write_copy(self.target, "site/private/x", "site/y", site=SETTINGS["site"])
 
         # Neither a restore without --yes nor a dry run creates the bucket.
-        self.assertRegex(self.restore(exit_status=1), '(?s)Days: 7.*"Allow".*--yes')
-        self.assertIn("add 2 objects", self.restore("--dry-run", "--yes"))
+        output = self.restore(exit_status=1)
+        self.assertRegex(output, '(?s)Days: 7.*"Allow".*--yes')
+
+        output = self.restore("--dry-run", "--yes")
+        self.assertIn("add 2 objects", output)
         self.expect(self.s3.get("/site"), 404)
 
         # The restore is killed after it has copied the objects. The bucket stays closed.
@@ -114,7 +117,8 @@ class Restore(ServerTest):
         self.assertEqual(self.host.larder("get", "site/private/x"), "saved")
         refusal = self.expect(app.get("/site/private/x"), 403)
         self.assertIn("run it again", text(refusal, "Message"))
-        self.assertNotIn("tmp/", self.host.larder("bucket", "site"))
+        output = self.host.larder("bucket", "site")
+        self.assertNotIn("tmp/", output)
 
         # The next restore applies the bucket's settings.
         self.remove_rclone_wrapper()
@@ -155,7 +159,8 @@ class Restore(ServerTest):
         self.assertEqual(self.s3.get("/docs/absent").body, b"saved")
 
         # --overwrite replaces the differing object and the unreadable one.
-        self.assertIn("Restored 2 objects", self.restore("docs", "--overwrite", "--yes"))
+        output = self.restore("docs", "--overwrite", "--yes")
+        self.assertIn("Restored 2 objects", output)
         self.assertEqual(list(self.contents("docs").values()), [b"saved"] * 4)
         # The identical object still has its tag, so it was not written again.
         self.assertEqual(self.s3.get("/docs/same").headers["x-amz-tagging-count"], "1")
@@ -176,7 +181,8 @@ class Restore(ServerTest):
 
         # After `cp -r`, no file has the time that rclone gave it.
         marker.write_text(marker.read_text())
-        self.assertRegex(self.restore("--overwrite", "--yes"), "(?s)'cp -a'.*Restored 1 object")
+        output = self.restore("--overwrite", "--yes")
+        self.assertRegex(output, "(?s)'cp -a'.*Restored 1 object")
 
     def test_overwrite_also_replaces_objects_in_a_bucket_with_versioning(self):
         write_copy(self.target, "docs/absent", "docs/newer")
@@ -230,13 +236,15 @@ class Restore(ServerTest):
         # The folder docs/a does not include the object docs/ab, and that object is no folder.
         self.restore("s3://docs/a", "--yes")
         self.restore("/docs/" + odd)
-        self.assertIn("nothing at /docs/ab/", self.restore("docs/ab/", exit_status=1))
+        output = self.restore("docs/ab/", exit_status=1)
+        self.assertIn("nothing at /docs/ab/", output)
         self.assertEqual(set(self.contents("docs")), {"a/1", odd})
         self.expect(self.s3.get("/docs2"), 404)
 
         # A directory inside the copy needs --copy-of, which says where its files belong.
         self.target /= "docs2"
-        self.assertIn("--copy-of", self.restore("--yes", exit_status=1))
+        output = self.restore("--yes", exit_status=1)
+        self.assertIn("--copy-of", output)
         self.restore("--copy-of", "docs/c/")
         self.assertEqual(set(self.contents("docs")), {"a/1", odd, "c/x"})
 
@@ -251,7 +259,8 @@ class Restore(ServerTest):
         shown_statement = re.search(r'{.*"Deny".*}', output)[0]
         deny = policy(json.loads(shown_statement))
         configure(self.s3, "site", {"policy": deny})
-        self.assertIn("differ from the copy: versioning, policy", self.restore())
+        output = self.restore()
+        self.assertIn("differ from the copy: versioning, policy", output)
         self.assertEqual(self.contents("site"), {"private/x": b"saved"})
         self.assertEqual(self.s3.get("/site", policy="").body.decode(), deny)
         self.assertIsNone(text(self.s3.get("/site", versioning=""), "Status"))
@@ -259,17 +268,20 @@ class Restore(ServerTest):
     def test_a_policy_that_depends_on_tags_stops_the_restore(self):
         grant = statement("Allow", "GetObject", "docs/*", Condition=UNLESS_SECRET)
         write_copy(self.target, "docs/x", docs={"policy": policy(grant)})
-        self.assertIn("depend on objects' tags", self.restore("--yes", exit_status=1))
+        output = self.restore("--yes", exit_status=1)
+        self.assertIn("depend on objects' tags", output)
         self.expect(self.s3.get("/docs"), 404)
 
         # A user's policy on tags stops the restore too.
         del grant["Principal"]
         (self.host.home / "policy").write_text(policy(grant))
         self.host.larder("key", "policy", "set", "untagged", self.host.home / "policy")
-        self.assertIn("depend on tags: untagged", self.restore("--yes", exit_status=1))
+        output = self.restore("--yes", exit_status=1)
+        self.assertIn("depend on tags: untagged", output)
 
         # --without-tags restores the objects, but not the grant.
-        self.assertIn("stricter policy", self.restore("--yes", "--without-tags", exit_status=1))
+        output = self.restore("--yes", "--without-tags", exit_status=1)
+        self.assertIn("stricter policy", output)
         self.assertEqual(self.contents("docs"), {"x": b"saved"})
         anonymous = self.host.s3_as(account=None)
         self.expect(anonymous.get("/docs/x"), 403)
@@ -281,7 +293,8 @@ class Restore(ServerTest):
             "publicAccessBlock": xml("PublicAccessBlockConfiguration/BlockPublicPolicy", "true"),
             "notification": xml("NotificationConfiguration/QueueConfiguration", rule)})
 
-        self.assertRegex(self.restore("--yes", exit_status=1), "(?s)no webhook target.*only its Deny")
+        output = self.restore("--yes", exit_status=1)
+        self.assertRegex(output, "(?s)no webhook target.*only its Deny")
         self.assertEqual(self.contents("site"), {"private/x": b"saved"})
 
         # The bucket blocks public policies, but the policy's Deny applies.
@@ -315,14 +328,19 @@ class Restore(ServerTest):
             succeeded(self.s3.put("/sealed/" + name, b"secret", sse_c_headers()))
         self.host.larder("offsite", "setup", self.target, "--nightly")
         succeeded(self.s3.delete("/sealed/x"))
-        self.assertIn("no night that old", self.restore("--at", "1d", exit_status=1))
+        output = self.restore("--at", "1d", exit_status=1)
+        self.assertIn("no night that old", output)
 
         # A restore that fails, or that covers only another object, leaves the copy paused.
         self.before_rclone("copy", "exit 0")
-        self.assertIn("not restored: /sealed/x", self.restore(exit_status=1))
+        output = self.restore(exit_status=1)
+        self.assertIn("not restored: /sealed/x", output)
         self.remove_rclone_wrapper()
-        self.assertIn("stays paused", self.restore("sealed/y"))
-        self.assertIn("paused", self.host.larder("offsite", "run", "--once", exit_status=1))
+        output = self.restore("sealed/y")
+        self.assertIn("stays paused", output)
+
+        output = self.host.larder("offsite", "run", "--once", exit_status=1)
+        self.assertIn("paused", output)
 
         # The wrapper makes rclone use a multipart upload, as it does for a large object.
         self.before_rclone("copy", "export RCLONE_S3_UPLOAD_CUTOFF=0")
@@ -365,7 +383,8 @@ class Restore(ServerTest):
 
         # If the remote has a wrong password, the message names that cause.
         self.host.run("rclone", "config", "password", "vault", "password=wrong")
-        self.assertIn("passphrase", self.host.larder("offsite", "restore", exit_status=1))
+        output = self.host.larder("offsite", "restore", exit_status=1)
+        self.assertIn("passphrase", output)
 
 
 @needs_rclone
