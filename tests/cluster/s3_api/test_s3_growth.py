@@ -9,6 +9,7 @@ from waiting import wait_for
 
 
 def cpu_seconds(server):
+    """Returns the CPU time of all threads. The first number in schedstat is that time in nanoseconds."""
     folder = "/proc/%d/task" % server.pid
     total = 0
     for thread in os.listdir(folder):
@@ -24,7 +25,8 @@ def in_parallel(function, items):
 
 class GrowthTest(S3Test):
     def list_buckets(self, page_size, **query):
-        names, token = [], ""
+        names = []
+        token = ""
         while token is not None:
             page = self.ok(self.s3.get("/", max_buckets=page_size, continuation_token=token, **query))
             names += texts(page, "Buckets/Bucket/Name")
@@ -45,28 +47,38 @@ class GrowthTest(S3Test):
         cluster.put("/aaa-a", b"not in a bucket")
 
         names = sorted([*marked, *unmarked, self.bucket[1:]])
-        for size in (1, 2, 3, 5, 100):
-            self.assertEqual(self.list_buckets(size), names)
-            self.assertEqual(self.list_buckets(size, prefix="aaa-"), names[1:7])  # These begin with "aaa-".
+        with_prefix = [name for name in names if name.startswith("aaa-")]
+        for page_size in (1, 2, 3, 5, 100):
+            self.assertEqual(self.list_buckets(page_size), names)
+            self.assertEqual(self.list_buckets(page_size, prefix="aaa-"), with_prefix)
+
+    def cost_of_100_pages(self, cluster):
+        before = cpu_seconds(cluster.master)
+        for _ in range(100):
+            self.ok(self.s3.get("/", max_buckets=10, continuation_token="many0050"))
+        return cpu_seconds(cluster.master) - before
 
     @has_speed_limit
     def test_a_page_of_buckets_costs_the_same_among_many(self):
+        def create_bucket(number):
+            self.ok(self.s3.put("/many%04d" % number))
+
         cluster = self.start_s3_store(volumes=1)
-        costs = []
-        for count in (100, 2000):
-            in_parallel(lambda number: self.ok(self.s3.put("/many%04d" % number)), range(count))
-            before = cpu_seconds(cluster.master)
-            for _ in range(100):
-                self.ok(self.s3.get("/", max_buckets=10, continuation_token="many0050"))
-            costs.append(cpu_seconds(cluster.master) - before)
-        speed_limit("CPU time of a page among 2,000 buckets, relative to 100", costs[1] / costs[0], 3)
+        in_parallel(create_bucket, range(100))
+        among_few = self.cost_of_100_pages(cluster)
+
+        in_parallel(create_bucket, range(2000))
+        among_many = self.cost_of_100_pages(cluster)
+
+        speed_limit("CPU time of a page among 2,000 buckets, relative to 100", among_many / among_few, 3)
 
     def cost_of_an_upload(self, cluster):
         """Returns the master's CPU time for one multipart upload, until its part has been removed.
 
         It polls only the part's own path. Listing all files would take longer among many uploads, and the
         master's periodic work during that time would count as well."""
-        key, before = self.bucket + "/z", cpu_seconds(cluster.master)
+        key = self.bucket + "/z"
+        before = cpu_seconds(cluster.master)
         upload = self.begin_multipart(key, [b"v"])
         part = "/admin/s3/p%s\1%s/00001" % (key, upload)  # This is the internal key of part 1.
         self.assertTrue(cluster.places_with(part))
@@ -77,10 +89,12 @@ class GrowthTest(S3Test):
     @has_speed_limit
     def test_a_complete_costs_the_same_among_many_open_uploads(self):
         cluster = self.start_s3_store(volumes=1)
-        costs = []
-        for count in (0, 1500):
-            in_parallel(lambda number: self.begin_multipart("%s/open%d" % (self.bucket, number), [b"v"]), range(count))
-            costs.append([self.cost_of_an_upload(cluster) for _ in range(4)])
+        alone = [self.cost_of_an_upload(cluster) for _ in range(4)]
+
+        open_keys = ["%s/open%d" % (self.bucket, number) for number in range(1500)]
+        in_parallel(lambda key: self.begin_multipart(key, [b"v"]), open_keys)
+        among_many = [self.cost_of_an_upload(cluster) for _ in range(4)]
+
         # A round is expensive if the master counts its keys meanwhile, and cheap if the part is removed soon.
         speed_limit("CPU time of an upload among 1,500 open ones, relative to none",
-                    min(costs[1]) / statistics.median(costs[0]), 3)
+                    min(among_many) / statistics.median(alone), 3)

@@ -11,50 +11,80 @@ from waiting import wait_for
 
 
 class RightsTest(S3Test):
-    def test_signatures(self):
-        cluster = self.start_s3_store(*credentials(self), "--s3-domain", "s3.example", account=ROOT, volumes=1)
+    def test_a_missing_wrong_or_expired_signature_neither_reads_nor_deletes(self):
+        options = [*credentials(self), "--s3-domain", "s3.example"]
+        cluster = self.start_s3_store(*options, account=ROOT, volumes=1)
         key = self.bucket + "/a +ä//../b"
         self.ok(self.s3.put(key, b"v", expires=600))
 
-        # A missing, wrong or expired signature neither reads nor deletes the object.
-        for options, expires, code in (
-                ({}, None, "AccessDenied"),
-                ({"account": ("root", "wrong")}, None, "SignatureDoesNotMatch"),
-                ({"account": ("root", "wrong")}, 600, "SignatureDoesNotMatch"),
-                ({"account": ("nobody", ROOT[1])}, None, "InvalidAccessKeyId"),
-                ({"account": ROOT, "skew": -2000}, None, "RequestTimeTooSkewed"),
-                ({"account": ROOT, "skew": -100}, 60, "AccessDenied"),
-                ({"account": ROOT}, 604801, "AccessDenied")):  # A URL may be valid for at most seven days.
-            for method in ("GET", "DELETE"):
-                response = endpoint_of(cluster.master, **options).request(method, key, expires=expires)
-                self.assert_s3_error(response, 403, code)
+        def assert_refused(code, account, skew=0, expires=None):
+            client = endpoint_of(cluster.master, account=account, skew=skew)
+            self.assert_s3_error(client.get(key, expires=expires), 403, code)
+            self.assert_s3_error(client.delete(key, expires=expires), 403, code)
+
+        longest_validity = 7 * 86400
+        assert_refused("AccessDenied", account=None)
+        assert_refused("SignatureDoesNotMatch", account=("root", "wrong"))
+        assert_refused("SignatureDoesNotMatch", account=("root", "wrong"), expires=600)
+        assert_refused("InvalidAccessKeyId", account=("nobody", ROOT[1]))
+        assert_refused("RequestTimeTooSkewed", account=ROOT, skew=-2000)
+        assert_refused("AccessDenied", account=ROOT, skew=-100, expires=60)
+        assert_refused("AccessDenied", account=ROOT, expires=longest_validity + 1)
         self.assert_object(key, b"v")
 
-        # A signature also works with the bucket in the host name.
-        self.ok(endpoint_of(cluster.master, account=ROOT, host=self.bucket[1:] + ".s3.example").get("/"))
+        # A valid signature also works with the bucket in the host name.
+        hosted = endpoint_of(cluster.master, account=ROOT, host=self.bucket[1:] + ".s3.example")
+        self.ok(hosted.get("/"))
+
+    def assert_denied(self, response):
+        self.assert_s3_error(response, 403, "AccessDenied")
 
     def test_prefixes(self):
+        """An access key with a prefix reaches only the keys that begin with it."""
         cluster = self.start_s3_store(*credentials(self), account=ROOT, volumes=1)
-        ann, reader = endpoint_of(cluster.master, account=ANN), endpoint_of(cluster.master, account=READER)
-        hers, his = "/home/ann/k", "/home/bob/k"
+        ann = endpoint_of(cluster.master, account=ANN)
+        reader = endpoint_of(cluster.master, account=READER)
+        hers = "/home/ann/k"
+        his = "/home/bob/k"
 
         # Ann cannot create the bucket, but can work in her folder once the bucket exists.
-        self.assert_s3_error(ann.put("/home"), 403, "AccessDenied")
-        for response in (self.s3.put("/home"), self.s3.put(his, b"his"), ann.put("/home"),
-                         ann.put(hers, b"hers"), ann.get("/home", prefix="ann/"), reader.get(his)):
-            self.ok(response)
+        self.assert_denied(ann.put("/home"))
+        self.ok(self.s3.put("/home"))
+        self.ok(self.s3.put(his, b"his"))
+        self.ok(ann.put("/home"))
+        self.ok(ann.put(hers, b"hers"))
+        self.ok(ann.get("/home", prefix="ann/"))
+        self.ok(reader.get(his))
 
-        # No operation reaches beyond her folder, and a reader cannot write.
-        upload = self.begin_multipart(his, [b"v"])
-        for response in (
-                ann.get(his), ann.get(his, attributes=""), ann.get(his, acl=""), ann.put(his, b""),
-                ann.delete(his), ann.copy(his, hers), ann.copy(hers, his), ann.delete("/home"),
-                ann.copy(his, hers, uploadId=self.begin_multipart(hers), partNumber=1), ann.get(self.bucket),
-                ann.get("/home"), ann.get("/home", prefix="ann"), ann.get("/home", uploads=""),
-                ann.get("/home", versions=""), ann.get(his, uploadId=upload),
-                ann.complete(his, upload, [b"v"]), ann.delete(his, uploadId=upload),
-                reader.put(his, b""), reader.post(his, uploads=""), reader.put("/new")):
-            self.assert_s3_error(response, 403, "AccessDenied")
+        # She cannot reach an object outside her folder.
+        self.assert_denied(ann.get(his))
+        self.assert_denied(ann.get(his, attributes=""))
+        self.assert_denied(ann.get(his, acl=""))
+        self.assert_denied(ann.put(his, b""))
+        self.assert_denied(ann.delete(his))
+        self.assert_denied(ann.copy(his, hers))
+        self.assert_denied(ann.copy(hers, his))
+
+        # Multipart uploads do not get her there either.
+        his_upload = self.begin_multipart(his, [b"v"])
+        her_upload = self.begin_multipart(hers)
+        self.assert_denied(ann.copy(his, hers, uploadId=her_upload, partNumber=1))
+        self.assert_denied(ann.get(his, uploadId=his_upload))
+        self.assert_denied(ann.complete(his, his_upload, [b"v"]))
+        self.assert_denied(ann.delete(his, uploadId=his_upload))
+
+        # She can neither delete the bucket nor list more than her folder.
+        self.assert_denied(ann.delete("/home"))
+        self.assert_denied(ann.get(self.bucket))
+        self.assert_denied(ann.get("/home"))
+        self.assert_denied(ann.get("/home", prefix="ann"))
+        self.assert_denied(ann.get("/home", uploads=""))
+        self.assert_denied(ann.get("/home", versions=""))
+
+        # A reader cannot write.
+        self.assert_denied(reader.put(his, b""))
+        self.assert_denied(reader.post(his, uploads=""))
+        self.assert_denied(reader.put("/new"))
 
         # ".." does not leave the folder, and listings show only what she may read.
         self.assert_s3_error(ann.get("/home/ann/../bob/k"), 404, "NoSuchKey")
@@ -63,22 +93,26 @@ class RightsTest(S3Test):
 
         # DeleteObjects checks each key.
         response = ann.post("/home", delete_document(["bob/k", "ann/k"]), delete="")
-        self.assertEqual([texts(response, element) for element in ("Deleted/Key", "Error/Key", "Error/Code")],
-                         [["ann/k"], ["bob/k"], ["AccessDenied"]])
+        self.assertEqual(texts(response, "Deleted/Key"), ["ann/k"])
+        self.assertEqual(texts(response, "Error/Key"), ["bob/k"])
+        self.assertEqual(texts(response, "Error/Code"), ["AccessDenied"])
         self.assert_object(his, b"his")
 
-    def test_options_that_forbid(self):
+    def test_s3_obeys_no_overwrite_protect_and_max_value(self):
         cluster = self.start_s3_store("--no-overwrite", "--protect", "--max-value", "1000", volumes=1)
-        s3, key = self.s3, self.bucket + "/k"
+        s3 = self.s3
+        key = self.bucket + "/k"
+
         # This upload begins before the object exists. Replacing one of its parts is not an overwrite.
         upload = self.begin_multipart(key, [b"first"])
         self.ok(s3.put(key, b"w", uploadId=upload, partNumber=1))
         self.put_in_parts(key, [b"v"])
 
         # S3 can neither overwrite nor delete the object, and cannot exceed --max-value.
-        for response in (s3.put(key, b"w"), s3.post(key, uploads=""), s3.delete(key),
-                         s3.complete(key, upload, [b"w"])):
-            self.assert_s3_error(response, 403, "AccessDenied")
+        self.assert_denied(s3.put(key, b"w"))
+        self.assert_denied(s3.post(key, uploads=""))
+        self.assert_denied(s3.delete(key))
+        self.assert_denied(s3.complete(key, upload, [b"w"]))
         response = s3.post(self.bucket, delete_document(["k"]), delete="")
         self.assertEqual(text(response, "Error/Code"), "AccessDenied")
         self.assert_s3_error(s3.put(key + "2", bytes(1001)), 400, "EntityTooLarge")
@@ -96,25 +130,28 @@ class RightsTest(S3Test):
 class SeveralMastersTest(S3Test, MastersTest):
     cluster_class = S3Masters
 
-    def test_any_master(self):
+    def test_the_leader_and_the_follower_accept_and_refuse_the_same_writes(self):
         cluster = self.new_masters(masters=2, volumes=1, master_options=credentials(self))
         most_headers = {"x-amz-meta-%02d" % number: "v" * (number % 9) for number in range(64)}
         for master in cluster.masters:
             self.use_new_bucket(master, account=ROOT)
-            s3, key = self.s3, self.bucket + "/a +ä//../b"
+            s3 = self.s3
+            key = self.bucket + "/a +ä//../b"
 
             # Objects of any size are stored with the largest number of headers, and invalid writes are
             # refused.
             for value in (b"", b"v", PART):
-                self.assertEqual(self.ok(s3.put(key, value, most_headers)).headers["etag"], etag(value))
+                response = self.ok(s3.put(key, value, most_headers))
+                self.assertEqual(response.headers["etag"], etag(value))
                 self.assert_object(key, value, most_headers)
             self.assert_s3_error(s3.put(key, PART, {"If-None-Match": "*"}), 412, "PreconditionFailed")
             self.assert_s3_error(s3.put(key), 411, "MissingContentLength")
             self.assert_s3_error(endpoint_of(master, account=READER).put(key, b""), 403, "AccessDenied")
             with s3.begin("PUT", "/nowhere/k", PART, {"Expect": "100-continue"}) as connection:
                 response = connection.answer()
-                self.assert_s3_error(connection.answer() if response.status == 100 else response, 404,
-                                     "NoSuchBucket")
+                if response.status == 100:  # An interim response may precede the refusal.
+                    response = connection.answer()
+                self.assert_s3_error(response, 404, "NoSuchBucket")
 
             # An abandoned upload does not block the key, and the other kinds of write work too.
             self.put_all_but_last_byte(key, PART).close()
@@ -127,7 +164,7 @@ class SeveralMastersTest(S3Test, MastersTest):
             self.put_in_parts(key, [b"joined"])
             self.expect(s3.delete(key), 204)
 
-        # An upload can be completed after one master has stopped.
+        # An upload can be completed after the first master has stopped. `s3` is a client of the second.
         upload = self.begin_multipart(key, [b"goes on"])
         cluster.masters[0].stop()
 

@@ -5,7 +5,8 @@ from harness import fetch
 from s3 import S3Test, endpoint_of
 from waiting import wait_for, wait_for_log
 
-MINIO_LIVE, MINIO_CLUSTER = "/minio/health/live", "/minio/health/cluster"
+MINIO_LIVE = "/minio/health/live"
+MINIO_CLUSTER = "/minio/health/cluster"
 MINIO_READ = "/minio/health/cluster/read"
 # These probes succeed while the master runs, while it can write, and (MINIO_READ) while it can read.
 LIVE = ["/admin/health", MINIO_LIVE]
@@ -25,9 +26,12 @@ class ProbeTest(S3Test):
         cluster.volumes[0].kill()
         wait_for("the store is not ready", lambda: fetch("GET", cluster.url + "/admin/ready").status == 503)
 
-    def test_store_with_credentials(self):
-        cluster = self.start_s3_store("--credentials", file_with("root pw admin"), account=("root", "pw"), volumes=1)
+    def test_probes_need_no_signature_and_reveal_no_object(self):
+        accounts = file_with("root pw admin")
+        cluster = self.start_s3_store("--credentials", accounts, account=("root", "pw"), volumes=1)
         anyone = endpoint_of(cluster.master)
+
+        # The probes succeed without a signature. Only those on the S3 port have S3's request ID.
         self.check_probes(anyone, LIVE + READY, 200)
         self.assertNotIn("x-amz-request-id", fetch("GET", cluster.url + "/admin/health").headers)
 
@@ -37,7 +41,8 @@ class ProbeTest(S3Test):
         self.ok(self.s3.put("/minio"))
         self.ok(self.s3.put(MINIO_LIVE, b"private"))
         self.assert_object(MINIO_LIVE, b"private")
-        self.assertNotIn(b"private", self.ok(anyone.get(MINIO_LIVE)).body)
+        probe = self.ok(anyone.get(MINIO_LIVE))
+        self.assertNotIn(b"private", probe.body)
 
         # Without its volume, the store is alive but not ready.
         self.stop_volume(cluster)
@@ -61,12 +66,16 @@ class ProbeTest(S3Test):
         wait_for("the store is readable", lambda: self.s3.get(MINIO_READ).status == 200)
         self.check_probes(self.s3, WRITABLE, 503)
 
-    def test_objects_of_an_open_store_come_first(self):
+    def test_the_probes_do_not_make_the_s3_port_pass_for_a_volume_server(self):
+        cluster = self.start_s3_store("--s3-domain", "s3.example", volumes=1)
+
+        refusal = cluster.run_larder("add-volume", self.s3.host, exit_status=FAILURE)
+
+        self.assertIn("master", refusal.stderr)
+
+    def test_without_credentials_an_object_takes_precedence_over_a_probe(self):
         cluster = self.start_s3_store("--s3-domain", "s3.example", volumes=1)
         self.check_probes(self.s3, LIVE + READY, 200)
-
-        # The probe does not make the S3 port pass for a volume server.
-        self.assertIn("master", cluster.run_larder("add-volume", self.s3.host, exit_status=FAILURE).stderr)
 
         # An object at a probe's path is served instead of that probe.
         self.ok(self.s3.put("/minio"))

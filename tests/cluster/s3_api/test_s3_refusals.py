@@ -9,11 +9,14 @@ ROOT = ("root", "the-secret-of-root")
 
 class RefusalTest(S3Test):
     def setUp(self):
+        """Starts a store with a private `object_key` and a public /pub/a.png. `s3` signs as ROOT."""
         accounts = file_with("%s %s admin\nanonymous - read /pub/\n" % ROOT)
         self.cluster = self.start_s3_store("--credentials", accounts, account=ROOT, volumes=1)
-        self.anonymous, self.object_key = endpoint_of(self.cluster.master), self.bucket + "/k"
-        for path, body in ((self.object_key, b"v"), ("/pub", None), ("/pub/a.png", b"<script>")):
-            self.ok(self.s3.put(path, body))
+        self.anonymous = endpoint_of(self.cluster.master)
+        self.object_key = self.bucket + "/k"
+        self.ok(self.s3.put(self.object_key, b"v"))
+        self.ok(self.s3.put("/pub"))
+        self.ok(self.s3.put("/pub/a.png", b"<script>"))
 
     def test_overrides_need_a_signature(self):
         """An override is a response-* parameter, which replaces a header of the response."""
@@ -30,7 +33,7 @@ class RefusalTest(S3Test):
             self.assert_s3_error(self.s3.get(self.object_key, response_content_disposition=value), 400,
                                  "InvalidArgument")
 
-    def test_a_private_acl_on_what_stays_public(self):
+    def test_a_private_acl_is_refused_if_the_path_would_stay_public(self):
         """The credentials file makes /pub public, so the store refuses an ACL that would have no effect."""
         private = {"x-amz-acl": "private"}
         for path in ("/pub", "/pub/a.png"):
@@ -38,48 +41,66 @@ class RefusalTest(S3Test):
         for path in (self.bucket, self.object_key):
             self.ok(self.s3.put(path, None, private, acl=""))
 
-    def test_failed_condition_is_named(self):
-        s3, key = self.s3, self.object_key
-        for response, condition in (
-            (s3.put(key, b"w", {"If-None-Match": "*"}), "If-None-Match"),
-            (s3.delete(key, {"If-Match": '"0"'}), "If-Match"),
-            (s3.get(key, {"If-Match": '"0"', "If-None-Match": '"1"'}), "If-Match"),
-            (s3.copy(key, key + "2", {"x-amz-copy-source-if-match": '"0"'}), "x-amz-copy-source-If-Match")):
-            self.assertEqual(text(self.expect(response, 412), "Condition"), condition)
+    def test_the_failed_condition_is_named(self):
+        def assert_names(response, condition):
+            self.expect(response, 412)
+            self.assertEqual(text(response, "Condition"), condition)
 
-    def test_deleting_settings_that_are_not_set(self):
+        key = self.object_key
+        assert_names(self.s3.put(key, b"w", {"If-None-Match": "*"}), "If-None-Match")
+        assert_names(self.s3.delete(key, {"If-Match": '"0"'}), "If-Match")
+        assert_names(self.s3.get(key, {"If-Match": '"0"', "If-None-Match": '"1"'}), "If-Match")
+        assert_names(self.s3.copy(key, key + "2", {"x-amz-copy-source-if-match": '"0"'}),
+                     "x-amz-copy-source-If-Match")
+
+    def test_deleting_a_setting_that_is_not_set_succeeds(self):
         for name in ("policy", "tagging", "cors", "lifecycle"):
             self.expect(self.s3.delete(self.bucket, **{name: ""}), 204)
         self.expect(self.s3.delete(self.object_key, tagging=""), 204)
+
         self.assert_object(self.object_key, b"v")
+
+    def test_deleting_the_tags_of_a_missing_object_fails(self):
         self.assert_s3_error(self.s3.delete(self.object_key + "2", tagging=""), 404, "NoSuchKey")
 
-        # A deletion is refused if the credentials file or --cors would keep the setting in force.
+    def test_deleting_a_policy_is_refused_if_the_credentials_file_keeps_the_bucket_public(self):
         self.assert_s3_error(self.s3.delete("/pub", policy=""), 501, "NotImplemented")
-        self.start_s3_store("--cors", "*", volumes=1)
+
+    def test_deleting_cors_rules_is_refused_if_the_option_keeps_cors_in_force(self):
+        self.start_s3_store("--cors", "*", volumes=1)  # `s3` and `bucket` now belong to this second store.
+
         self.assert_s3_error(self.s3.delete(self.bucket, cors=""), 501, "NotImplemented")
 
-    def test_advice_fits_the_cause(self):
-        # Both ports name a signed header that is missing, or an added one that is not signed.
-        head = self.s3.request_head("GET", self.object_key, None, {"accept-encoding": "gzip"})
-        for port in (self.s3.port, self.cluster.port):
-            for changed, name in ((b"", b"'accept-encoding' is missing"),
-                                  (b"accept-encoding: gzip\r\nx-amz-te: 1\r\n", b"'x-amz-te' is not signed")):
-                with Raw(port) as connection:
-                    response = connection.send(head.replace(b"accept-encoding: gzip\r\n", changed)).answer()
-                self.assertIn(name, self.expect(response, 403).body)
+    def test_both_ports_name_a_header_that_breaks_the_signature(self):
+        def send(port, head):
+            with Raw(port) as connection:
+                connection.send(head)
+                return self.expect(connection.answer(), 403)
 
-        # An unsigned request is told so, without advice that is meant for the larder command.
+        head = self.s3.request_head("GET", self.object_key, fields={"accept-encoding": "gzip"})
+        signed_line = b"accept-encoding: gzip\r\n"
+        with_missing_header = head.replace(signed_line, b"")
+        with_added_header = head.replace(signed_line, signed_line + b"x-amz-te: 1\r\n")
+
+        for port in (self.s3.port, self.cluster.port):
+            self.assertIn(b"'accept-encoding' is missing", send(port, with_missing_header).body)
+            self.assertIn(b"'x-amz-te' is not signed", send(port, with_added_header).body)
+
+    def test_an_unsigned_request_is_told_so_without_advice_for_the_larder_command(self):
+        # Unlike the store of `anonymous`, this second store has no anonymous access at all.
         self.start_s3_store("--credentials", file_with("%s %s admin\n" % ROOT), account=ROOT, volumes=1)
         unsigned = S3(self.s3.port)
         for response in (unsigned.get(self.bucket), self.anonymous.get(self.object_key)):
-            self.assertIn("not signed", text(self.expect(response, 403), "Message"))
+            self.expect(response, 403)
+            self.assertIn("not signed", text(response, "Message"))
             self.assertNotIn(b"LARDER_", response.body)
 
     def test_refusals_are_logged_within_limits(self):
         wrong = endpoint_of(self.cluster.master, account=("root", "wrong"))
-        ids = [wrong.get(self.object_key, expires=60).headers["x-amz-request-id"] for _ in range(200)]
-        log = wait_for_log(self.cluster.master, f"request={ids[0]} ")
+        responses = [wrong.get(self.object_key, expires=60) for _ in range(200)]
+
+        first_id = responses[0].headers["x-amz-request-id"]
+        log = wait_for_log(self.cluster.master, f"request={first_id} ")
         self.assertIn("code=SignatureDoesNotMatch", log)
         # Fewer than half of the 200 refusals are logged, and the log has no parameter of the signature.
         self.assertLess(log.count("event=refused"), 100)

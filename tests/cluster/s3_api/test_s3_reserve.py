@@ -29,7 +29,7 @@ class ReserveTest(S3Test):
         self.use_new_bucket(cluster.master)
         return cluster
 
-    def test_complete(self):
+    def test_a_completion_that_would_use_the_reserve_is_refused(self):
         cluster = self.small_store()
         key = self.bucket + "/k"
         upload = self.begin_multipart(key, [PART] * 5)
@@ -39,18 +39,24 @@ class ReserveTest(S3Test):
         self.ok(self.s3.put(self.bucket + "/other", b"v"))
         self.ok(self.s3.complete(key, upload, [PART]))
 
-    def test_upload_of_unknown_length(self):
+    def test_an_upload_of_unknown_length_is_refused_when_it_reaches_the_reserve(self):
         cluster = self.small_store()
         source = cluster.path("source")
         with open(source, "wb") as file:
             file.truncate(10 * len(PART))
-        self.expect(cluster.curl("/chunked", "-T", source, "-H", "Transfer-Encoding: chunked"), 507)
+
+        response = cluster.curl("/chunked", "-T", source, "-H", "Transfer-Encoding: chunked")
+
+        self.expect(response, 507)
         self.assertEqual(files_of(cluster, "/chunked"), [])
 
-    def test_copy(self):
+    def test_a_copy_that_would_use_the_reserve_is_refused(self):
         cluster = self.small_store()
         key = self.bucket + "/k"
         self.ok(self.s3.put(key, PART * 5))
-        self.assert_s3_error(self.s3.copy(key, self.bucket + "/copy"), 507, "InsufficientStorage")
+
+        response = self.s3.copy(key, self.bucket + "/copy")
+
+        self.assert_s3_error(response, 507, "InsufficientStorage")
         self.assertEqual(files_of(cluster, self.bucket + "/copy"), [])
-        self.ok(self.s3.put(self.bucket + "/other", b"v"))
+        self.ok(self.s3.put(self.bucket + "/other", b"v"))  # A small object still fits.

@@ -21,7 +21,7 @@ class QueryTest(S3Test):
         return re.sub(rb"(?m)^x-amz-.*\n", b"", head)
 
     def send(self, head):
-        with Raw(self.s3.port, 60) as connection:
+        with Raw(self.s3.port, timeout=60) as connection:
             return connection.send(head).answer("PUT")
 
     def test_the_values_take_effect_and_cannot_be_changed(self):
@@ -29,15 +29,22 @@ class QueryTest(S3Test):
         self.ok(self.s3.put(self.bucket, ENABLE_ACLS, ownershipControls=""))
         head = self.presigned(self.s3, key, HEADERS)
 
-        # Changing, removing, repeating or adding a value makes the request fail.
-        for old, new in ((b"=public-read", b"=private"), (b"&x-amz-acl=public-read", b""),
-                         (b"&x-amz-acl=", b"&x-amz-%61cl="), (b"&x-amz-acl=", b"&X-Amz-Acl="),
-                         (b"?", b"?x-amz-acl=private&"), (b"?", b"?x-amz-meta-more=1&"),
-                         (b"\r\n\r\n", b"\r\nx-amz-acl: private\r\n\r\n"),
-                         (b"\r\n\r\n", b"\r\nx-amz-acl:\r\n\r\n"),
-                         (b"\r\n\r\n", b"\r\nx-amz-meta-more: 1\r\n\r\n")):
-            self.assertIn(old, head)
-            self.expect(self.send(head.replace(old, new)), 400, 403)
+        # Each forgery replaces some text of the head with another, and must fail.
+        forgeries = {
+            "a changed value": (b"=public-read", b"=private"),
+            "a removed parameter": (b"&x-amz-acl=public-read", b""),
+            "an escaped name": (b"&x-amz-acl=", b"&x-amz-%61cl="),
+            "a name in another case": (b"&x-amz-acl=", b"&X-Amz-Acl="),
+            "a repeated parameter": (b"?", b"?x-amz-acl=private&"),
+            "an added parameter": (b"?", b"?x-amz-meta-more=1&"),
+            "a header with another value": (b"\r\n\r\n", b"\r\nx-amz-acl: private\r\n\r\n"),
+            "an empty header": (b"\r\n\r\n", b"\r\nx-amz-acl:\r\n\r\n"),
+            "an added header": (b"\r\n\r\n", b"\r\nx-amz-meta-more: 1\r\n\r\n"),
+        }
+        for case, (old, new) in forgeries.items():
+            with self.subTest(case):
+                self.assertIn(old, head)
+                self.expect(self.send(head.replace(old, new)), 400, 403)
         self.expect(self.s3.get(key), 404)
 
         # The original request sets the metadata and makes the object public.
@@ -57,6 +64,9 @@ class QueryTest(S3Test):
         # The policy denies this ACL, and Ann may not read the source, because she has only /home/ann/.
         for headers in ({"x-amz-acl": "bucket-owner-full-control"},
                         {"x-amz-copy-source": self.bucket + "/secret"}):
-            self.assert_s3_error(self.send(self.presigned(ann, "/home/ann/k", headers)), 403, "AccessDenied")
+            head = self.presigned(ann, "/home/ann/k", headers)
+            self.assert_s3_error(self.send(head), 403, "AccessDenied")
         self.expect(self.s3.get("/home/ann/k"), 404)
-        self.ok(self.send(self.presigned(ann, "/home/ann/k", {"x-amz-acl": "private"})))
+
+        head = self.presigned(ann, "/home/ann/k", {"x-amz-acl": "private"})
+        self.ok(self.send(head))
