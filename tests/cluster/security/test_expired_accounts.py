@@ -15,44 +15,50 @@ from waiting import wait_for_log
 LARGE = json.dumps(policy(statement("Allow", "GetObject", "x" * 19000)))  # This is 5% of the table.
 
 
-def days_ago(days):
-    return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() - days * 24 * 3600))
+def days_from_now(days):
+    return time.strftime("%Y-%m-%dT%H:%M:%SZ", time.gmtime(time.time() + days * 24 * 3600))
 
 
 class ExpiredAccounts(ImportsUsers, ClusterTest):
     def setUp(self):
         self.master = self.new_cluster(**self.options()).master
 
-    def add_job(self, name, days):
-        """Adds a service account that has the policy LARGE, and expired that many days ago."""
-        self.accounts(action="add", access_key=name, parent=ROOT[0], document=LARGE, expires=days_ago(days))
+    def add_large_service_account(self, name, *, expires):
+        self.accounts(action="add", access_key=name, parent="root", document=LARGE, expires=expires)
 
     def names(self):
         return {account["access_key"] for account in self.accounts()["accounts"]}
 
-    def warns(self):
+    def status_reports_crowding(self):
         status = self.expect(fetch("GET", self.master.url + "/admin/status", None, basic(ROOT)), 200)
         return b"of the space that the store has for them" in status.body
 
-    def test_old_service_accounts_make_space(self):
-        # These two must stay: "user" is not a service account, and "recent" expired only 29 days ago.
-        self.accounts(action="add", access_key="user", policies=["readonly"], expires=days_ago(400))
-        self.add_job("recent", 29)
+    def test_service_accounts_that_expired_over_30_days_ago_leave_a_crowded_table(self):
+        # These two must stay: "user" is not a service account, and "recent" expired too recently.
+        self.accounts(action="add", access_key="user", policies=["readonly"], expires=days_from_now(-400))
+        self.add_large_service_account("recent", expires=days_from_now(-29))
 
-        # Accounts that expired over 30 days ago stay until the table gets crowded, and then make space.
+        # While the table is about half full, nothing is removed.
         for number in range(10):
-            self.add_job(f"job{number}", 31)
+            self.add_large_service_account(f"job{number}", expires=days_from_now(-31))
         self.assertIn("job0", self.names())
+
+        # Fifteen more would overflow the table, so earlier ones are removed.
         for number in range(10, 25):
-            self.add_job(f"job{number}", 31)
-            self.assertFalse(self.warns())
-        self.assertEqual(self.names() & {"user", "recent", "job0", "job24"}, {"user", "recent", "job24"})
+            self.add_large_service_account(f"job{number}", expires=days_from_now(-31))
+            self.assertFalse(self.status_reports_crowding())
+
+        names = self.names()
+        self.assertNotIn("job0", names)
+        for name in ("user", "recent", "job24"):
+            self.assertIn(name, names)
         wait_for_log(self.master, "event=account-removed account=job0 reason=expired")
 
     def test_a_table_that_stays_crowded_is_reported(self):
-        # Seventeen jobs exceed 80% of the table, and sixteen do not.
+        # Seventeen service accounts exceed 80% of the table, and sixteen do not.
         for number in range(17):
-            self.add_job(f"job{number}", days=-1)  # It expires tomorrow.
-        self.assertTrue(self.warns())
+            self.add_large_service_account(f"job{number}", expires=days_from_now(1))
+        self.assertTrue(self.status_reports_crowding())
+
         self.accounts(action="remove", access_key="job0")
-        self.assertFalse(self.warns())
+        self.assertFalse(self.status_reports_crowding())

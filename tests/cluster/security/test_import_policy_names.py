@@ -4,22 +4,22 @@ Names matter because a token of single sign-on gets the policies that its groups
 export file, and users(ann="a,b") gives "ann" the policies "a" and "b". UNENFORCEABLE has a Deny with an LDAP
 variable, which larder cannot evaluate. A second larder store stands in for the MinIO server.
 """
-from unittest import mock
-
-import imported_users
 from access import file_with
 from harness import Cluster, build_release
 from imported_users import SECRET, UNENFORCEABLE, ImportsUsers, export, policy, statement, users
 from s3 import endpoint_of, with_endpoint
 from web_identity import WebIdentityTest
 
-EVERYTHING, READING = policy(statement("Allow", "*")), policy(statement("Allow", "GetObject"))
+EVERYTHING = policy(statement("Allow", "*"))
+READING = policy(statement("Allow", "GetObject"))
 NO_WRITES = policy(statement("Deny", "PutObject"))
 RELEASE_1_4 = "7081097b"
 
 
 class Names(WebIdentityTest):
-    run_import, accounts = ImportsUsers.run_import, ImportsUsers.accounts
+    # run_import() imports from `self.source`, and returns the output. accounts() lists the access keys.
+    run_import = ImportsUsers.run_import
+    accounts = ImportsUsers.accounts
 
     def setUp(self):
         super().setUp()
@@ -40,7 +40,8 @@ class Names(WebIdentityTest):
         # writes", but a token that has it must still get its Deny.
         policies = {"readwrite": READING, "all": EVERYTHING, "odd": UNENFORCEABLE,
                     "consoleAdmin": UNENFORCEABLE, "no writes": NO_WRITES, "odd/too": UNENFORCEABLE}
-        before, path = self.accounts(), export(policies=policies, **users(ann="readwrite"))
+        path = export(policies=policies, **users(ann="readwrite"))
+        before = self.accounts()
 
         # A dry run changes nothing.
         self.run_import(path, "--dry-run", status=1)
@@ -49,10 +50,14 @@ class Names(WebIdentityTest):
         # A name whose policy cannot be enforced denies everything, even after a second import.
         for _ in range(2):
             output = self.run_import(path, status=1)
-            # "other group" names no policy, so it changes nothing.
-            expected = {("readwrite",): "r", ("all",): "rw", ("all", "odd"): "", ("consoleAdmin",): "",
-                        ("all", "no writes"): "r", ("all", "odd/too"): "", ("all", "other group"): "rw"}
-            self.assertEqual({names: self.token_may(*names) for names in expected}, expected)
+
+            self.assertEqual(self.token_may("readwrite"), "r")
+            self.assertEqual(self.token_may("all"), "rw")
+            self.assertEqual(self.token_may("all", "no writes"), "r")
+            self.assertEqual(self.token_may("all", "other group"), "rw")  # No policy has that name.
+            self.assertEqual(self.token_may("all", "odd"), "")
+            self.assertEqual(self.token_may("all", "odd/too"), "")
+            self.assertEqual(self.token_may("consoleAdmin"), "")
             self.assertRegex(output, "'odd'.*this name denies everything")
             self.assertEqual(self.user_may("ann"), "r")
 
@@ -63,16 +68,19 @@ class Names(WebIdentityTest):
     def test_a_subject_keeps_its_built_in_policy(self):
         self.restart(*self.issuer.options("--oidc-subject", "ci=readonly"))
         before = self.accounts()
+
         output = self.run_import(export(policies={"readonly": EVERYTHING}), status=1)
+
         self.assertIn("'readonly' is different in larder, and --oidc-subject grants it", output)
         self.assertEqual(self.accounts(), before)
 
     def test_a_second_import_corrects_that_of_release_1_4_0(self):
         path = export(policies={"readwrite": READING, "a b": READING}, **users(ann="readwrite,a b"))
-        with mock.patch.object(imported_users, "BIN", build_release(RELEASE_1_4)):
-            self.run_import(path)
+        self.run_import(path, programs=build_release(RELEASE_1_4))
 
         # Release 1.4.0 stores MinIO's "readwrite" under another name, so a token gets the built-in policy.
         self.assertEqual(self.token_may("readwrite"), "rw")
+
         self.assertIn("Users: 0 added, 1 already present", self.run_import(path))
-        self.assertEqual((self.token_may("readwrite"), self.user_may("ann")), ("r", "r"))
+        self.assertEqual(self.token_may("readwrite"), "r")
+        self.assertEqual(self.user_may("ann"), "r")

@@ -13,7 +13,10 @@ from s3 import endpoint_of, with_endpoint
 from sessions import policy, statement
 from timing import has_speed_limit, speed_limit
 
-USERS, BUCKETS, ROOT, ARN = 5000, 1000, ("root", "root-secret"), "arn:aws:s3:::"
+USERS = 5000
+BUCKETS = 1000
+ROOT = ("root", "root-secret")
+ARN = "arn:aws:s3:::"
 SECRET = Secret().options
 # "download /admin/policy" grants nothing itself. It is how a credentials file writes a user with policies.
 LINES = "root root-secret keys\n" + "".join(
@@ -30,13 +33,15 @@ class ManyUsers(ClusterTest):
     OPTIONS = with_endpoint("--credentials", file_with(LINES), "--threads", "1", *SECRET,
                             volume_options=SECRET, volumes=1, subvolumes=1)
 
-    def timed_post(self, what, query, request):
-        """Sends the request, and measures how long the only event loop keeps other requests waiting."""
-        start, longest = time.monotonic(), 0
+    def post_within_limits(self, what, request, *, query=""):
+        """Returns the JSON response. Checks how long the request takes, and how long the master's only event
+        loop keeps other requests waiting meanwhile."""
+        start = time.monotonic()
+        longest = 0
         with concurrent.futures.ThreadPoolExecutor() as pool:
             sent = pool.submit(fetch, "POST", self.cluster.url + "/admin/accounts" + query,
                                json.dumps(request).encode(), basic(":".join(ROOT)))
-            while concurrent.futures.wait([sent], 0.002).not_done:
+            while concurrent.futures.wait([sent], timeout=0.002).not_done:
                 asked = time.monotonic()
                 fetch("GET", self.cluster.url + "/admin/health")
                 longest = max(longest, time.monotonic() - asked)
@@ -53,17 +58,21 @@ class ManyUsers(ClusterTest):
             hidden = policy(statement("s3:*", f"{ARN}{bucket}/hidden/*", "Deny", Principal="*"))
             self.expect(root.put("/" + bucket), 200)
             self.expect(root.put("/" + bucket, hidden.encode(), policy=""), 204)
-        self.timed_post("an edit", "", edit(["bucket0/*"]))
+        self.post_within_limits("an edit", edit(["bucket0/*"]))
 
-        # `count` is the number of rows in the report. One row covers a resource that matches every bucket.
-        for what, resources, count in (("all buckets", ["*"], 1),
-                                       ("a folder per user", ["*/${aws:username}/*"], 1),
-                                       ("500 buckets", [bucket + "/*" for bucket in buckets[500:]], 500),
-                                       ("a folder per user in 400 buckets",
-                                        [bucket + "/${aws:username}/*" for bucket in buckets[600:]], 400)):
-            report = self.timed_post("the gain of " + what, "?access", {"edit": json.dumps(edit(resources))})
-            self.assertEqual([gain["users"] for gain in report["buckets"]], [USERS] * count)
+        def check_gain(what, *, resources, rows):
+            question = {"edit": json.dumps(edit(resources))}
+            report = self.post_within_limits("the gain of " + what, question, query="?access")
+            self.assertEqual([row["users"] for row in report["buckets"]], [USERS] * rows)
 
-        report = self.timed_post("one access key", "?access", {"name": "u7", "buckets": buckets})
+        # One row of the report covers a resource that matches every bucket.
+        check_gain("all buckets", resources=["*"], rows=1)
+        check_gain("a folder per user", resources=["*/${aws:username}/*"], rows=1)
+        check_gain("500 buckets", resources=[bucket + "/*" for bucket in buckets[-500:]], rows=500)
+        check_gain("a folder per user in 400 buckets",
+                   resources=[bucket + "/${aws:username}/*" for bucket in buckets[-400:]], rows=400)
+
+        question = {"name": "u7", "buckets": buckets}
+        report = self.post_within_limits("one access key", question, query="?access")
         # Only bucket0 is readable, except for hidden/. The additional row stands for all other buckets.
         self.assertEqual([row["read"] for row in report["buckets"]], ["partly"] + ["no"] * BUCKETS)

@@ -1,5 +1,6 @@
 """The lines of a saved credentials file restore the access keys, as the manual of release 1.5.0 says."""
 import shlex
+from typing import NamedTuple
 
 from command_runner import run_command
 from harness import BIN
@@ -13,19 +14,33 @@ APPEND = ["file=/mnt/disk1/larder/security/credentials",
           "lines=$(awk 'FILENAME == ARGV[1] {have[$1]; next}",
           "    !/^#/ && !/ #root-user$/ && !($1 in have)' $file SAVED)",
           "printf '\\n%s\\n' \"$lines\" >>$file"]
-ARN, PATHS = "arn:aws:s3:::photos/", ("/photos/2030/a", "/photos/private/a")
+ARN = "arn:aws:s3:::photos/"
+PATHS = {"open": "/photos/2030/a", "private": "/photos/private/a"}
 EDITOR = policy(statement("s3:*", ARN + "*"), statement("s3:PutObject", ARN + "private/*", "Deny"))
 BUCKET_POLICY = policy(statement("s3:GetObject", ARN + "private/*", "Deny", Principal={"AWS": "reader"}))
-# Each access key has a secret key, options, and the statuses of a GET and a PUT for each of PATHS.
+EVERYTHING = {"GET open", "PUT open", "GET private", "PUT private"}
+
+
+class User(NamedTuple):
+    secret_key: str
+    options: list  # for `larder key add`
+    allowed: set
+
+
 USERS = {
-    "member": ("secret-of-member", ["--policy", "readwrite", "--group", "editors"], [200, 200, 200, 403]),
-    "app": ("secret-of-app", ["--prefix", "/photos/2030/"], [200, 200, 403, 403]),
-    "former": ("secret-of-former", ["--bucket", "photos", "--status", "disabled"], [403] * 4),
-    "guest": ("secret-of-guest", ["--bucket", "photos", "--expires", "1s"], [403] * 4),
-    "reader": ("open sesame 100% a+b", ["--permissions", "read"], [200, 403, 403, 403]),
-    "ann": ("secret-of-ann", ["--policy", "editor"], [200, 200, 200, 403]),
+    "member": User(secret_key="secret-of-member", options=["--policy", "readwrite", "--group", "editors"],
+                   allowed=EVERYTHING - {"PUT private"}),
+    "app": User(secret_key="secret-of-app", options=["--prefix", "/photos/2030/"],
+                allowed={"GET open", "PUT open"}),
+    "former": User(secret_key="secret-of-former", options=["--bucket", "photos", "--status", "disabled"],
+                   allowed=set()),
+    "guest": User(secret_key="secret-of-guest", options=["--bucket", "photos", "--expires", "1s"],
+                  allowed=set()),
+    "reader": User(secret_key="open sesame 100% a+b", options=["--permissions", "read"],
+                   allowed={"GET open"}),
+    "ann": User(secret_key="secret-of-ann", options=["--policy", "editor"],
+                allowed=EVERYTHING - {"PUT private"}),
 }
-EXPECTED = {name: statuses for name, (_, _, statuses) in USERS.items()}
 
 
 class RestoredKeys(ServerTest):
@@ -33,19 +48,25 @@ class RestoredKeys(ServerTest):
         store = self.local_machine()
         store.start("a", "--buckets", "photos",
                     env=["LARDER_ROOT_USER=owner", "LARDER_ROOT_PASSWORD=" + password])
-        for path in PATHS:
+        for path in PATHS.values():
             self.expect(store.s3().request("PUT", path, b"value"), 200)
         self.expect(store.s3().request("PUT", "/photos", BUCKET_POLICY.encode(), policy=""), 204)
         return store
 
-    def statuses(self, store, name, secret):
-        s3 = Endpoint(store.settings["s3"], (name, secret))
-        return [s3.request(method, path, body).status
-                for path in PATHS for method, body in (("GET", b""), ("PUT", b"value"))]
+    def allowed_requests(self, store, name, secret_key):
+        """Returns those of EVERYTHING that succeed. The others must get 403."""
+        s3 = Endpoint(store.settings["s3"], (name, secret_key))
+        allowed = set()
+        for label, path in PATHS.items():
+            for method, body in (("GET", b""), ("PUT", b"value")):
+                response = self.expect(s3.request(method, path, body), 200, 403)
+                if response.status == 200:
+                    allowed.add(f"{method} {label}")
+        return allowed
 
-    def access(self, store):
-        """Returns the actual statuses, in the form of EXPECTED."""
-        return {name: self.statuses(store, name, secret) for name, (secret, _, _) in USERS.items()}
+    def assert_access_of_all_users(self, store):
+        for name, user in USERS.items():
+            self.assertEqual(self.allowed_requests(store, name, user.secret_key), user.allowed, name)
 
     def run_on_store(self, store, lines, saved):
         """Runs the manual's commands, with the test's paths in place of the example paths."""
@@ -58,11 +79,11 @@ class RestoredKeys(ServerTest):
         old = self.new_store("the-old-password")
         old.run_larder("key", "policy", "set", "editor", "-", data=EDITOR.encode())
         old.run_larder("key", "group", "add", "editors", "--policy", "editor")
-        for name, (secret, options, _) in USERS.items():
-            old.run_larder("key", "add", name, "--import-secret", "-", *options, data=secret.encode())
-        wait_for("'guest' has expired", lambda: self.access(old)["guest"] == EXPECTED["guest"],
-                 ignoring=OSError)
-        self.assertEqual(self.access(old), EXPECTED)
+        for name, user in USERS.items():
+            old.run_larder("key", "add", name, "--import-secret", "-", *user.options, data=user.secret_key)
+        wait_for("'guest' has expired",
+                 lambda: not self.allowed_requests(old, "guest", USERS["guest"].secret_key), ignoring=OSError)
+        self.assert_access_of_all_users(old)
 
         saved = old.home / "security/credentials"
         wait_for("the file has the last access key", lambda: "\nann " in saved.read_text(), ignoring=OSError)
@@ -73,8 +94,11 @@ class RestoredKeys(ServerTest):
         self.run_on_store(new, APPEND, saved)
         wait_for("the access keys are back", lambda: "\nann " in new.run_larder("key", "list").stdout)
         self.assertCountEqual(new.run_larder("key", "list", "--json").json(), listed)
-        self.assertEqual(self.access(new), EXPECTED)
-        self.assertEqual(self.statuses(new, "owner", "the-new-password"), [200] * 4)
-        self.assertEqual(self.statuses(new, "owner", "the-old-password"), [403] * 4)
+        self.assert_access_of_all_users(new)
+
+        # The root access key keeps the new store's password.
+        self.assertEqual(self.allowed_requests(new, "owner", "the-new-password"), EVERYTHING)
+        self.assertEqual(self.allowed_requests(new, "owner", "the-old-password"), set())
+
         for row in "former +read,write +disabled", "guest +read,write +expired", "ann .*policies: editor":
             self.assertRegex(new.run_larder("key", "list").stdout, row)

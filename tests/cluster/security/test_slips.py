@@ -22,15 +22,16 @@ ann secret download {mark} policies= groups=staff
 
 class MistypedMarks(ServerTest):
     def test_the_lines_grant_nothing_until_they_are_corrected(self):
-        def statuses():
-            return [fetch("GET", store.url + "/docs/a?relay", None, basic(user)).status
-                    for user in ("owner:secret", "ann:secret", "policy#group#staff:unused")]
+        def read_status(user):
+            return fetch("GET", store.url + "/docs/a?relay", headers=basic(user)).status
 
         store = self.local_machine()
         (store / "own").write_text(LINES.format(mark="# +iam"))
         store.start("a", "--credentials", "own")
         self.expect(fetch("PUT", store.url + "/docs/a", b"a", basic("owner:secret")), 201)
-        self.assertEqual(statuses(), [200, 403, 403])
+        self.assertEqual(read_status("owner:secret"), 200)
+        self.assertEqual(read_status("ann:secret"), 403)
+        self.assertEqual(read_status("policy#group#staff:unused"), 403)
 
         wait_for("the log warns", lambda: "'ann' grants nothing" in store.logs())
         listed = run_larder("key", "list", "--file", store / "own")
@@ -38,7 +39,9 @@ class MistypedMarks(ServerTest):
         self.assertIn("line 2: 'policy#group#staff' grants nothing", listed.stderr)
 
         (store / "own").write_text(LINES.format(mark="#+iam"))
-        wait_for("the member may read", lambda: statuses() == [200, 200, 403], ignoring=OSError)
+        wait_for("the member may read", lambda: read_status("ann:secret") == 200, ignoring=OSError)
+        self.assertEqual(read_status("owner:secret"), 200)
+        self.assertEqual(read_status("policy#group#staff:unused"), 403)
 
 
 class SecretsAsFileNames(unittest.TestCase):
@@ -49,36 +52,42 @@ class SecretsAsFileNames(unittest.TestCase):
 
     def test_no_option_or_variable_repeats_its_value(self):
         port = str(free_port())
-        listen, address = ("--listen", "127.0.0.1", "--port", port), "127.0.0.1:" + port
+        listen = ("--listen", "127.0.0.1", "--port", port)
+        address = "127.0.0.1:" + port
         master = ("larder-master", *listen, "--db", "index", "--volumes", address, "--replicas", "1")
-        server, client = ("larder", "server", "a", *listen), ("larder", "ls", "-m", address)
-        certificate = ("--tls-cert", Authority().issue()[0])
+        server = ("larder", "server", "a", *listen)
+        client = ("larder", "ls", "-m", address)
+        certificate_file, *_ = Authority().issue()
+        certificate = ("--tls-cert", certificate_file)
         sign_on = ("--oidc-issuer", "https://" + address, "--oidc-client-id", "larder", "--oidc-admin", "a")
 
-        # Each command is followed by its options that name a file with a secret.
-        commands = [
-            (client, "secret credentials"),
-            (("larder", "key", "add", "ann", "-m", address), "secret import-secret"),
-            (("larder", "key", "list"), "credentials"),
-            (("larder-volume", *listen, "--dir", "a"), "secret"),
-            (master, "secret credentials webhooks"),
-            (server, "secret credentials webhooks root-password-file token"),
-            ((*master, *Secret().options), "previous-secret"),
-            (master + certificate, "tls-key"),
-            (server + certificate, "tls-key"),
-            (server + sign_on, "oidc-client-secret-file"),
-        ]
-
         # These resemble a secret in hex, in base64 and in PEM. Each contains "c0ffee".
-        for secret in "0123c0ffee", "/Ab+/c0ffee=", "-----BEGIN PRIVATE KEY-----\nc0ffee\n":
-            for command, options in commands:
-                for option in options.split():
-                    with self.subTest(command=command[:2], option=option, secret=secret):
-                        refusal = self.refusal(*command, f"--{option}={secret}")
+        secrets = ["0123c0ffee", "/Ab+/c0ffee=", "-----BEGIN PRIVATE KEY-----\nc0ffee\n"]
+
+        def check(command, *, file_options):
+            for option in file_options:
+                for secret in secrets:
+                    with self.subTest(command=command, option=option, secret=secret):
+                        refusal = self.refusal(*command, f"{option}={secret}")
                         self.assertNotIn("c0ffee", refusal.output)
                         self.assertIn("file", refusal.stderr)
-            for variable in "LARDER_SECRET_FILE", "LARDER_CREDENTIALS":
-                self.assertNotIn("c0ffee", self.refusal(*client, variables={variable: secret}).output)
+
+        check(client, file_options=["--secret", "--credentials"])
+        check(("larder", "key", "add", "ann", "-m", address), file_options=["--secret", "--import-secret"])
+        check(("larder", "key", "list"), file_options=["--credentials"])
+        check(("larder-volume", *listen, "--dir", "a"), file_options=["--secret"])
+        check(master, file_options=["--secret", "--credentials", "--webhooks"])
+        check((*master, *Secret().options), file_options=["--previous-secret"])
+        check(master + certificate, file_options=["--tls-key"])
+        check(server, file_options=["--secret", "--credentials", "--webhooks", "--root-password-file",
+                                    "--token"])
+        check(server + certificate, file_options=["--tls-key"])
+        check(server + sign_on, file_options=["--oidc-client-secret-file"])
+
+        for variable in "LARDER_SECRET_FILE", "LARDER_CREDENTIALS":
+            for secret in secrets:
+                refusal = self.refusal(*client, variables={variable: secret})
+                self.assertNotIn("c0ffee", refusal.output)
 
     def test_a_wrong_path_is_still_named(self):
         for path in "./Secret", "/etc/Missing/secret", "/missing/secret":

@@ -23,11 +23,15 @@ class Person(User):
 
     def __init__(self, issuer, group):
         issuer.person["groups"] = [group]
-        self.url, self.cookie = CONSOLE, {}
-        begun = self.visit("POST", CONSOLE + "/sign-in/start", {"Origin": CONSOLE})
+        self.url = CONSOLE
+        self.cookie = {}
+
+        start_page = self.visit("POST", CONSOLE + "/sign-in/start", {"Origin": CONSOLE})
         # The page refreshes to the issuer's URL, and the issuer redirects back to the console.
-        self.callback = issuer.authorize(html.unescape(re.search(r"url=([^']*)'", begun)[1]))
-        self.arrival = self.visit("GET", self.callback, self.cookie)
+        issuer_url = html.unescape(re.search(r"url=([^']*)'", start_page)[1])
+        self.callback = issuer.authorize(issuer_url)
+        self.landing_page = self.visit("GET", self.callback, self.cookie)
+
         # The console's forms need this token. A person who was refused has none.
         found = re.search(rb"name=token value=(\w+)", self.get("/keys").body)
         self.token = found[1].decode() if found else ""
@@ -53,22 +57,33 @@ class Page(SsoPageTest):
                  lambda: self.store.admin("oidc").get("authorization_url"), ignoring=OSError)
 
         # Only the groups that the page names can sign in, and only one of them administers the store.
-        self.assertIn("Single sign-on failed", Person(self.issuer, "readwrite").arrival)
-        editor, admin = (Person(self.issuer, group) for group in ("photo-editors", "storage-admins"))
-        # The manual gives the redirect URI that the console really uses.
-        self.assertIn("`%s`" % editor.callback.partition("?")[0], self.localize(TEXT))
+        outsider = Person(self.issuer, group="readwrite")
+        self.assertIn("Single sign-on failed", outsider.landing_page)
+        editor = Person(self.issuer, group="photo-editors")
+        admin = Person(self.issuer, group="storage-admins")
+
+        # The manual gives the redirect URI that the console really uses. localize() puts the test's
+        # addresses into TEXT, the manual's page.
+        redirect_uri = editor.callback.partition("?")[0]
+        self.assertIn(f"`{redirect_uri}`", self.localize(TEXT))
+
+        # An editor can browse and upload.
         self.assertIn("photos", text_of(self.expect(editor.get("/keys"), 200)))
         self.assertLess(editor.upload("/photos/a", b"hello").status, 300)
         download = self.store.run_larder("get", "photos/a")
-        self.assertEqual((download.stdout_bytes, download.stderr), (b"hello", ""))
+        self.assertEqual(download.stdout_bytes, b"hello")
+        self.assertEqual(download.stderr, "")
+
         # Only an administrator gets the page "Overview".
         self.assertNotIn("Overview", text_of(editor.get("/")))
         self.assertIn("Overview", text_of(admin.get("/")))
 
+        # The access log records the sign-in exactly as the manual shows it.
         search = """grep -ho 'signed-in [^"]*' /mnt/disk1/larder/access-log/* | sort -u"""
         shown = re.search("`(signed-in .*?)`", TEXT)[1] + "\n"
         wait_for("the access log names the person", lambda: self.shell(search).stdout == shown)
 
+        # The manual's command that ends all sessions signs both people out.
         self.follow(end_sessions())
         self.assertNotIn("photos", text_of(editor.get("/keys")))
         self.assertNotIn("Overview", text_of(admin.get("/")))
