@@ -13,11 +13,17 @@ from waiting import wait_for
 MEMBERS = 2450  # They fit into the table only until a rotation gives them longer secret keys.
 
 
+def name_of(credentials):
+    name, _secret_key = credentials.split(":")
+    return name
+
+
 class FullTable(ServerTest):
     def test_short_passwords_are_rotated_and_survive_a_rebuild(self):
-        def statuses(*users):
+        def statuses(users):
             """Returns 200 for each NAME:SECRET that the store accepts, and 403 for the others."""
-            return [fetch("GET", store.url + "/admin/account", None, basic(user)).status for user in users]
+            return {user: fetch("GET", store.url + "/admin/account", headers=basic(user)).status
+                    for user in users}
 
         store = self.local_machine()
         store.start("a", env=["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=password"])
@@ -27,15 +33,17 @@ class FullTable(ServerTest):
             mirror.writelines(f"user{number:04} the-password download #+iam policies= groups=staff\n"
                               for number in range(MEMBERS))
         leaked = "user0000:the-password"
-        wait_for("the members exist", lambda: statuses(leaked) == [200], ignoring=OSError)
+        wait_for("the members exist", lambda: statuses([leaked]) == {leaked: 200}, ignoring=OSError)
 
         # The table is then full, but access keys can still be disabled and removed.
         store.run_larder("key", "rotate-all", store / "keys")
-        # These are the last three rotated access keys. The first is disabled, and the second is removed.
-        new = [line.replace(" ", ":") for line in (store / "keys").read_text().splitlines()[-3:]]
-        store.run_larder("key", "add", new[0].split(":")[0], "--update", "--status", "disabled")
-        store.run_larder("key", "remove", new[1].split(":")[0])
-        self.assertEqual(statuses(leaked, *new), [403, 403, 403, 200])
+        last_lines = (store / "keys").read_text().splitlines()[-3:]  # Each line is "NAME SECRET".
+        disabled, removed, kept = [line.replace(" ", ":") for line in last_lines]
+        store.run_larder("key", "add", name_of(disabled), "--update", "--status", "disabled")
+        store.run_larder("key", "remove", name_of(removed))
+
+        expected = {leaked: 403, disabled: 403, removed: 403, kept: 200}
+        self.assertEqual(statuses(expected), expected)
         self.assertIn("no space", store.run_larder("key", "add", "another", exit_status=1).stderr)
 
         # The revocations survive the loss of the index and the mirror.
@@ -43,5 +51,4 @@ class FullTable(ServerTest):
         shutil.rmtree(store / "a/index")
         (store / "a/security/credentials").write_text("")
         store.start("a", "--replace", "a")  # This rebuilds the index.
-        wait_for("the stored access keys are back", lambda: statuses(leaked, *new) == [403, 403, 403, 200],
-                 ignoring=OSError)
+        wait_for("the stored access keys are back", lambda: statuses(expected) == expected, ignoring=OSError)

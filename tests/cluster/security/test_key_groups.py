@@ -41,6 +41,7 @@ def status_of(user, path):
 
 class GroupTest:
     def options(self):
+        """Returns the options of a store, and keeps its `secret_options` and `master_options`."""
         self.secret_options = Secret().options
         self.master_options = ["--credentials", file_with("%s %s keys\n" % ROOT), *self.secret_options]
         return {"volumes": 1, "volume_options": self.secret_options, "master_options": self.master_options}
@@ -50,8 +51,9 @@ class GroupTest:
         return with_endpoint(*options.pop("master_options"), **options)
 
     def run_key(self, command, data=SECRET, user=ROOT, **options):
-        """Runs `larder key` at `self.master`, as that user."""
-        variables = {"LARDER_ACCESS_KEY": user[0], "LARDER_SECRET_KEY": user[1]}
+        """Runs `larder key` at `self.master`, as that user. `data` is its standard input."""
+        access_key, secret_key = user
+        variables = {"LARDER_ACCESS_KEY": access_key, "LARDER_SECRET_KEY": secret_key}
         return run_larder("key", *command.split(), "-m", self.master.url, data=data, variables=variables,
                           **options)
 
@@ -60,13 +62,14 @@ class GroupTest:
                      basic(":".join(ROOT)))
 
     def create_objects_and_staff(self, master):
-        """Creates the objects, the group "staff", its member "ann", and her service account "job"."""
+        """Creates the objects, the group "staff", its member "ann", and her service account "job".
+        Later commands go to this master."""
         self.master = master
         self.root = endpoint_of(master, account=ROOT)
         self.expect(self.root.put("/docs"), 200)
         for path in ("/docs/open", "/docs/hidden"):
             self.expect(self.root.put(path, b"value"), 200)
-        self.run_key("policy set hidden -", HIDDEN)
+        self.run_key("policy set hidden -", data=HIDDEN)
         staff = {"action": "add", "group": "staff", "policies": ["readwrite", "hidden"]}
         wait_for("all masters have announced their release",
                  lambda: self.post_accounts("?group", **staff).status == 200)
@@ -239,7 +242,7 @@ class OneMaster(GroupTest, BackupTest):
     def test_release_1_4_removes_a_policy_that_replaces_a_built_in_one(self):
         cluster = self.start_store()
         only_open = policy(statement("s3:*", "arn:aws:s3:::docs/open"))
-        self.run_key("policy set readwrite -", only_open)
+        self.run_key("policy set readwrite -", data=only_open)
         self.run_key("group add staff --policy readwrite")
         users = self.clients_of_ann(cluster.master)
         current_argv = cluster.master.argv
@@ -258,7 +261,7 @@ class OneMaster(GroupTest, BackupTest):
         self.assertIn("the group 'staff' is locked out", refusal.stderr)
 
         # Setting the policy again lets them back in.
-        self.run_key("policy set readwrite -", only_open)
+        self.run_key("policy set readwrite -", data=only_open)
         self.assert_statuses(users, open_object=200, hidden_object=403)
 
 
@@ -283,12 +286,15 @@ class Files(ServerTest):
         self.assertEqual(len(lines), 2)  # These are the lines of the group and of its member.
 
         # The lines about groups survive when either release rewrites the mirror.
-        for name, program in (("earlier", build_release(RELEASE_1_4) + "/larder"), ("later", current)):
+        for new_key, program in {"earlier": build_release(RELEASE_1_4) + "/larder", "later": current}.items():
             store.stop()
             store.program = program
             store.start("a", "--secret", "secret")
-            store.run_larder("key", "add", name)
-            self.assertLess(set(lines), set(mirror.read_text().splitlines()))
+            store.run_larder("key", "add", new_key)
+            rewritten = mirror.read_text().splitlines()
+            for line in lines:
+                self.assertIn(line, rewritten)
+
         self.assertIn("Members:   ann\n", store.run_larder("key", "group", "show", "staff").stdout)
         # The server would have saved a mirror under such a name if the store had refused a part of it.
         self.assertEqual(list(mirror.parent.glob("*.refused-*")), [])
@@ -317,7 +323,8 @@ class SeveralMasters(GroupTest, MastersTest):
 class SeveralShards(GroupTest, ShardsTest):
     def two_shards(self):
         store = self.new_store(Guarded, **self.options_with_endpoint())
-        return store, store.join([*self.master_options, "--s3", str(free_port())])
+        second = store.join([*self.master_options, "--s3", str(free_port())])
+        return store, second
 
     def test_changes_reach_every_shard(self):
         store, second = self.two_shards()

@@ -51,13 +51,15 @@ class PolicyTest:
 
     def run_as(self, user, *args, **options):
         """Runs `larder` at `self.master`, with that user's access key."""
-        variables = {"LARDER_ACCESS_KEY": user[0], "LARDER_SECRET_KEY": user[1]}
+        access_key, secret_key = user
+        variables = {"LARDER_ACCESS_KEY": access_key, "LARDER_SECRET_KEY": secret_key}
         return run_larder(*args, "-m", self.master.url, variables=variables, **options)
 
     def run_key(self, *args, **options):
         return self.run_as(ROOT, "key", *args, **options)
 
     def add_user(self, name, *options):
+        """Runs `larder key add`, and returns an S3 client of that user."""
         self.run_key("add", name, "--import-secret", "-", *options, data=SECRET)
         return endpoint_of(self.master, account=(name, SECRET))
 
@@ -74,6 +76,7 @@ class PolicyTest:
         return fetch(method, self.master.url + path, body, basic(f"{user}:{SECRET}"))
 
     def create_objects_and_ann(self, master):
+        """Later commands and requests go to this master."""
         self.master = master
         self.root = endpoint_of(master, account=ROOT)
         for bucket in ("/home", "/public"):
@@ -369,6 +372,7 @@ class OneMaster(PolicyTest, S3Test):
             self.assertIn("policies: home,hidden", text_of(admin.get("/access-keys")))
             for ticked in (b"value='home' checked", b"value='hidden' checked"):
                 self.assertIn(ticked, admin.get("/access-keys?edit=ann").body)
+            # The leading spaces make the form large.
             document = policy(statement("s3:GetObject", ARN + "home/bob/*")).rjust(9000)
             self.expect(admin.post("/policy", name="bob", document=document), 303)
             self.expect(admin.post("/policy", name="bob", document=document), 409)

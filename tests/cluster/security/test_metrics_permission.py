@@ -22,9 +22,12 @@ reader pw read
 folder pw read metrics
 limited pw admin /photos/
 """
-REQUESTS = (("GET", "/photos/a"), ("GET", "/photos/?list"), ("PUT", "/photos/b"), ("DELETE", "/photos/a"),
-            ("GET", "/admin/status"), ("GET", "/admin/keys"), ("GET", "/admin/accounts"),
-            ("POST", "/admin/repair"), ("GET", "/admin/buckets/photos?versioning"))
+READS_OF_PHOTOS = [("GET", "/photos/a"), ("GET", "/photos/?list"),
+                   ("GET", "/admin/buckets/photos?versioning")]
+WRITES = [("PUT", "/photos/b"), ("DELETE", "/photos/a")]
+ADMINISTRATION = [("GET", "/admin/status"), ("GET", "/admin/keys"), ("GET", "/admin/accounts"),
+                  ("POST", "/admin/repair")]
+REQUESTS = READS_OF_PHOTOS + WRITES + ADMINISTRATION
 
 
 def status(url, user, method, path):
@@ -37,44 +40,59 @@ def allowed(url, user):
 
 
 class CredentialsFile(ClusterTest):
-    def test_what_each_line_allows(self):
-        path = file_with(LINES)
-        cluster = self.new_cluster(volumes=1, master_options=["--credentials", path])
+    def start_store(self):
+        cluster = self.new_cluster(volumes=1, master_options=["--credentials", file_with(LINES)])
         self.expect(cluster.request("PUT", "/photos/a", b"x", basic("root:pw")), 201)
+        return cluster
 
-        # Only these accounts may read the metrics.
-        for name, expected in {"root": 200, "scraper": 200, "marked": 200, "both": 200, "reader": 403,
-                               "folder": 403, "limited": 403}.items():
-            self.assertEqual(status(cluster.url, name + ":pw", "GET", "/admin/metrics"), expected, name)
+    def test_the_metrics_need_the_permission_or_an_unlimited_administrator(self):
+        cluster = self.start_store()
+
+        for name in ("root", "scraper", "marked", "both"):
+            self.assertEqual(status(cluster.url, name + ":pw", "GET", "/admin/metrics"), 200, name)
+        for name in ("reader", "folder", "limited"):
+            self.assertEqual(status(cluster.url, name + ":pw", "GET", "/admin/metrics"), 403, name)
         self.expect(fetch("GET", cluster.url + "/admin/metrics"), 401)
 
-        # The permission allows nothing else.
+    def test_the_permission_allows_nothing_else(self):
+        cluster = self.start_store()
+
         for user in ("scraper:pw", "marked:pw"):
             self.assertEqual(allowed(cluster.url, user), [])
-            self.assertNotIn(b"photos", cluster.request("GET", "/admin/buckets/", None, basic(user)).body)
-        # "both" gets only the three reads of its bucket.
-        self.assertEqual(allowed(cluster.url, "both:pw"), [*REQUESTS[:2], REQUESTS[-1]])
+            buckets = cluster.request("GET", "/admin/buckets/", None, basic(user))
+            self.assertNotIn(b"photos", buckets.body)
+        self.assertEqual(allowed(cluster.url, "both:pw"), READS_OF_PHOTOS)
 
-        # `larder key` does not turn it into access to objects without an explicit prefix.
+    def test_the_command_adds_access_to_objects_only_with_an_explicit_prefix(self):
+        path = file_with(LINES)
+
         def add(*args, **options):
             return run_larder("key", "add", "--file", path, *args, **options)
+
         for name in ("new", "anonymous"):
-            self.assertRegex(add(name, "--permissions", "metrics").stdout,
-                             r"metrics\n +Prefixes: +\(no keys\)")
-            self.assertIn("--prefix /",
-                          add(name, "--update", "--permissions", "read", exit_status=FAILURE).stderr)
+            addition = add(name, "--permissions", "metrics")
+            self.assertRegex(addition.stdout, r"metrics\n +Prefixes: +\(no keys\)")
+
+            refusal = add(name, "--update", "--permissions", "read", exit_status=FAILURE)
+            self.assertIn("--prefix /", refusal.stderr)
+
         refusal = add("other", "--permissions", "metrics", "--bucket", "photos", exit_status=FAILURE)
         self.assertIn("takes no buckets", refusal.stderr)
+
         update = add("new", "--update", "--permissions", "metrics,read", "--prefix=/a/")
         self.assertIn("read,metrics", update.stdout)
 
 
 class StoredKeys(ServerTest):
-    def test_an_upgrade_and_a_return(self):
+    def test_the_permission_survives_a_downgrade_and_grants_nothing_there(self):
         def add(name, *options):
             return name + ":" + store.run_larder("key", "add", name, "--json", *options).json()["secret_key"]
 
+        def refusal_of_add(*args):
+            return store.run_larder("key", "add", *args, exit_status=1).stderr
+
         def listed():
+            """Returns the permissions and the prefixes of each access key."""
             return {key["access_key"]: (key["permissions"], key["prefixes"])
                     for key in store.run_larder("key", "list", "--json").json()}
 
@@ -86,31 +104,27 @@ class StoredKeys(ServerTest):
 
         # An earlier release cannot store the permission.
         store = self.local_machine()
-        current, earlier = store.program, build_release(BEFORE_METRICS) + "/larder"
+        current = store.program
+        earlier = build_release(BEFORE_METRICS) + "/larder"
         store.program = earlier
         (store / "secret").write_text("a cluster secret that is long enough\n")
         store.start("a", "--secret", "secret")
         self.expect(store.request("PUT", "/photos/a", b"x"), 201)
         reader = add("reader", "--permissions", "read")
-        self.assertIn("upgrade all masters",
-                      store.run_larder("key", "add", "scraper", "--permissions", "metrics",
-                                       exit_status=1).stderr)
+        self.assertIn("upgrade all masters", refusal_of_add("scraper", "--permissions", "metrics"))
 
         # The current release can, and lists it in a form that the earlier command reads.
         restart(current)
         scraper = add("scraper", "--permissions", "metrics")
         both = add("both", "--permissions", "read,metrics")
-        self.assertIn("takes no buckets",
-                      store.run_larder("key", "add", "scraper", "--update", "--bucket", "photos",
-                                       exit_status=1).stderr)
-        self.assertIn("--prefix /",
-                      store.run_larder("key", "add", "scraper", "--update", "--permissions", "read",
-                                       exit_status=1).stderr)
+        self.assertIn("takes no buckets", refusal_of_add("scraper", "--update", "--bucket", "photos"))
+        self.assertIn("--prefix /", refusal_of_add("scraper", "--update", "--permissions", "read"))
         # The permission "ciphertext" includes "read".
         backup = add("backup", "--permissions", "ciphertext,metrics", "--bucket", "photos")
         keys = listed()
         self.assertEqual(keys["backup"], (["read", "ciphertext", "metrics"], ["/photos/"]))
-        self.assertEqual((keys["scraper"], keys["both"]), ((["metrics"], []), (["read", "metrics"], ["/"])))
+        self.assertEqual(keys["scraper"], (["metrics"], []))
+        self.assertEqual(keys["both"], (["read", "metrics"], ["/"]))
         self.assertIn("scraper",
                       store.run_larder("key", "list", programs=build_release(BEFORE_METRICS)).stdout)
 
@@ -123,6 +137,7 @@ class StoredKeys(ServerTest):
         add("backup", "--rotate")
         scraper = add("scraper", "--rotate")
 
+        # After the second upgrade, the permission works again.
         restart(current)
         self.assertEqual(listed(), keys)
         self.assertEqual(allowed(store.url, scraper), [])

@@ -20,14 +20,18 @@ SECRET = "a cluster secret that is long enough\n"
 BEFORE_STORED_KEYS = "d51e1cb"  # This commit keeps the access keys only in the credentials file.
 
 
+def has_line(path, start):
+    return any(line.startswith(start) for line in path.read_text().splitlines())
+
+
 class MirrorTest(ServerTest):
-    def start_secured(self, *args):
+    def start_with_cluster_secret(self, *args):
         store = self.local_machine()
         (store / "secret").write_text(SECRET)
         store.start(*args, "--secret", "secret")
         return store
 
-    def await_stored(self, store):
+    def await_mirror(self, store):
         """Waits until the mirror has been written from the store, and returns its path."""
         path = store.home / "security/credentials"
         wait_for("the mirror has a revision", lambda: "#revision=" in path.read_text(), ignoring=OSError)
@@ -45,75 +49,83 @@ class MirrorTest(ServerTest):
         yet."""
         return fetch("GET", store.url + "/admin/account", None, basic(user)).status
 
-    def replace(self, path, text):
+    def replace_file(self, path, text):
         """Replaces the file atomically, so that the server never reads a part of it."""
         path.with_name("edited").write_text(text)
         path.with_name("edited").rename(path)
 
-    def await_line(self, store, path, start, present=True):
-        wait_for(f"'{start}' {'is' if present else 'is not'} in {path}",
-                 lambda: any(line.startswith(start) for line in path.read_text().splitlines()) == present,
+    def assert_statuses(self, store, expected):
+        """`expected` has the result of status() for each NAME:SECRET."""
+        self.assertEqual({user: self.status(store, user) for user in expected}, expected)
+
+    def await_line(self, path, start):
+        wait_for(f"a line of {path} begins with '{start}'", lambda: has_line(path, start), ignoring=OSError)
+
+    def await_no_line(self, path, start):
+        wait_for(f"no line of {path} begins with '{start}'", lambda: not has_line(path, start),
                  ignoring=OSError)
 
 
 class TwoMachines(MirrorTest):
     def test_every_machine_manages_the_same_keys(self):
-        first = self.start_secured("a")
+        first = self.start_with_cluster_secret("a")
         second = self.machine(["--listen", self.local_machine().host, "--port", first.port])
         second.start("a", "--token", first / "a/security/token")
         wait_for("the master keeps two replicas",
                  lambda: first.admin("status")["replicas"] == 2 and first.admin("status")["ready"],
                  ignoring=OSError)
-        ours, theirs = self.await_stored(first), self.await_stored(second)
+        first_mirror = self.await_mirror(first)
+        second_mirror = self.await_mirror(second)
         self.assertEqual(second.account(), first.account())
 
         # A command on one machine changes the mirror on the other.
         gone = self.add_key(second, "gone")
         self.assertEqual(self.status(first, gone), 200)
-        self.await_line(first, ours, "gone ")
-        old = ours.read_text()
+        self.await_line(first_mirror, "gone ")
+        old = first_mirror.read_text()
         self.assertIn("from the store", first.run_larder("key", "remove", "gone").stdout)
         self.assertEqual(self.status(first, gone), 403)
-        self.await_line(second, theirs, "gone ", False)
+        self.await_no_line(second_mirror, "gone ")
 
         # So does a line that is added by hand.
-        self.replace(theirs, "# the shop\n" + theirs.read_text() + "shop   by-hand read\n")
-        self.await_line(first, ours, "shop by-hand read")
+        self.replace_file(second_mirror, "# the shop\n" + second_mirror.read_text() + "shop   by-hand read\n")
+        self.await_line(first_mirror, "shop by-hand read")
         wait_for("the edit is in force", lambda: self.status(first, "shop:by-hand") == 200, ignoring=OSError)
-        self.assertIn("# the shop\n", theirs.read_text())
+        self.assertIn("# the shop\n", second_mirror.read_text())
 
         # An old file, with or without its revision, revives and removes nothing. Nor does an empty one.
         for text in (old, old.partition("#revision=")[0], ""):
-            self.replace(ours, text)
+            self.replace_file(first_mirror, text)
             first.run_larder("reload", str(first.server.pid))
-            self.assertEqual((self.status(first, gone), self.status(first, "shop:by-hand")), (403, 200))
-            self.await_line(first, ours, "shop ")
+            self.assert_statuses(first, {gone: 403, "shop:by-hand": 200})
+            self.await_line(first_mirror, "shop ")
             self.assertEqual(self.names(second), ["admin", "shop"])
         self.assertIn("has not changed 'gone', 'shop'", first.output())
 
         # Removing a line from the current file removes the access key.
-        self.replace(ours, ours.read_text().replace("shop by-hand read\n", ""))
+        self.replace_file(first_mirror, first_mirror.read_text().replace("shop by-hand read\n", ""))
         first.run_larder("reload", str(first.server.pid))
         self.assertEqual(self.status(first, "shop:by-hand"), 403)
-        self.await_line(second, theirs, "shop ", False)
+        self.await_no_line(second_mirror, "shop ")
 
         # The keys outlive the first machine, and no second `admin` is created.
-        kept, admin = self.add_key(first, "kept"), first.account()
-        self.await_line(second, theirs, "kept ")
+        kept = self.add_key(first, "kept")
+        admin = first.account()
+        self.await_line(second_mirror, "kept ")
         first.stop()
         wipe(first / "a")
         with racing():  # The access keys must work as soon as the banner appears.
             first.start("--token", second / "a/security/token", "--replace", "a")
-        self.assertEqual([self.status(first, user) for user in (kept, ":".join(admin))], [200, 200])
+        self.assert_statuses(first, {kept: 200, ":".join(admin): 200})
         wait_for("the removed key is refused", lambda: self.status(first, gone) == 403, ignoring=OSError)
-        self.await_stored(first)
+        self.await_mirror(first)
         self.assertEqual(first.account(), admin)
 
 
 class OneMachine(MirrorTest):
-    def test_a_stopped_store_and_a_restored_index(self):
-        store = self.start_secured("a")
-        self.await_stored(store)
+    def test_the_mirror_keeps_the_access_keys_current_while_a_restored_index_is_not(self):
+        store = self.start_with_cluster_secret("a")
+        self.await_mirror(store)
         gone = self.add_key(store, "gone")
         store.run_larder("backup", store / "backup")
         newer = self.add_key(store, "newer")
@@ -128,34 +140,39 @@ class OneMachine(MirrorTest):
         with racing():  # The removed access key must not work even for a moment.
             store.start("a")
         # Until the restored index is repaired, the master accepts only the access keys in the mirror.
-        self.assertEqual([self.status(store, user) for user in (newer, offline, gone)], [200, 200, 503])
+        self.assert_statuses(store, {newer: 200, offline: 200, gone: 503})
 
         # A key can be revoked although no object can be written.
         self.assertIn("edits the credentials file", store.run_larder("key", "remove", "newer").stderr)
         wait_for("the key is refused", lambda: self.status(store, newer) != 200, ignoring=OSError)
         store.run_larder("verify", "--repair")
         wait_for("the stored keys apply", lambda: self.status(store, gone) == 403, ignoring=OSError)
-        self.assertEqual([self.status(store, user) for user in (newer, offline)], [403, 200])
+        self.assert_statuses(store, {newer: 403, offline: 200})
 
-    def test_larder_master_names_one_of_several_masters(self):
-        store = self.start_secured("a")
-        self.await_stored(store)
+    def test_a_stopped_stores_file_is_used_only_if_larder_master_names_its_masters(self):
+        store = self.start_with_cluster_secret("a")
+        self.await_mirror(store)
         store.stop()
         conf = store / "a/client.conf"
         other = self.local_machine().host + ":3000"
         [local] = re.findall("^master = (.*)", conf.read_text(), re.MULTILINE)
         conf.write_text(conf.read_text().replace(local, f"{local},{other}"))
 
-        # The stopped store's file is edited only if LARDER_MASTER names no master of another store.
-        # Removing or appending a digit gives such a master, whose address is similar.
-        for masters, exit_status in ((local, 0), (f"{other},{local}", 0), (local[:-1], 2),
-                                     (f"{local},{other}1", 2)):
-            run_larder("key", "list", variables={"LARDER_STORE": store / "a", "LARDER_MASTER": masters},
-                       exit_status=exit_status)
+        def list_keys(*, larder_master, exit_status):
+            variables = {"LARDER_STORE": store / "a", "LARDER_MASTER": larder_master}
+            run_larder("key", "list", variables=variables, exit_status=exit_status)
 
-    def test_an_own_file_and_a_new_secret(self):
+        list_keys(larder_master=local, exit_status=0)
+        list_keys(larder_master=f"{other},{local}", exit_status=0)
+
+        # With a digit less or more in its port, a similar address is the master of another store.
+        list_keys(larder_master=local[:-1], exit_status=2)
+        list_keys(larder_master=f"{local},{other}1", exit_status=2)
+
+    def test_access_keys_from_the_operators_file_survive_new_cluster_secrets(self):
         store = self.local_machine()
-        own, text = store / "accounts", "owner owner-secret admin\napp app-secret read\n"
+        own = store / "accounts"
+        text = "owner owner-secret admin\napp app-secret read\n"
         own.write_text(text)
         (store / "secret").write_text(SECRET)
         store.start("a", "--credentials", "accounts", "--secret", "secret")
@@ -164,10 +181,10 @@ class OneMachine(MirrorTest):
         stored = self.add_key(store, "stored")
         self.assertIn("still has the old line", store.run_larder("key", "remove", "app").stderr)
         self.assertEqual(own.read_text(), text)
-        self.replace(own, text + "late late-secret read\n")
+        self.replace_file(own, text + "late late-secret read\n")
         store.run_larder("reload", str(store.server.pid))
-        users = (stored, "app:app-secret", "late:late-secret")
-        self.assertEqual([self.status(store, user) for user in users], [200, 403, 200])
+        expected = {stored: 200, "app:app-secret": 403, "late:late-secret": 200}
+        self.assert_statuses(store, expected)
 
         # The access keys survive two changes of the cluster secret.
         for number in range(2):
@@ -175,18 +192,18 @@ class OneMachine(MirrorTest):
             (store / "secret").write_text(f"{number} {SECRET}")
             with racing():  # The access keys must work before they are encrypted again.
                 store.start("a")
-            self.assertEqual([self.status(store, user) for user in users], [200, 403, 200])
+            self.assert_statuses(store, expected)
             # This file keeps the old secret until the access keys are encrypted with the new one.
             previous = store / "a/security/previous-secret"
             wait_for("the old secret is gone",
                      lambda previous=previous: previous.read_text() == (store / "secret").read_text(),
                      ignoring=OSError)
 
-        self.replace(own, text)
+        self.replace_file(own, text)
         wait_for("the key is removed", lambda: self.status(store, "late:late-secret") == 403,
                  ignoring=OSError)
 
-    def test_an_upgrade_and_the_way_back(self):
+    def test_access_keys_survive_an_upgrade_and_a_downgrade(self):
         def start_earlier(*args):
             with patch.object(store, "program", build_release(BEFORE_STORED_KEYS) + "/larder"):
                 store.start("a", *args)
@@ -195,31 +212,32 @@ class OneMachine(MirrorTest):
         (store / "secret").write_text(SECRET)
         start_earlier("--secret", "secret")
         store.stop()
-        monitor, gone = self.add_key(store, "monitor", "--permissions", "admin"), self.add_key(store, "gone")
+        monitor = self.add_key(store, "monitor", "--permissions", "admin")
+        gone = self.add_key(store, "gone")
         before = (store / "a/security/credentials").read_text()
         with racing():  # The access keys must work before they are stored.
             store.start("a")
-        self.assertEqual([self.status(store, user) for user in (monitor, gone)], [200, 200])
-        path = self.await_stored(store)
+        self.assert_statuses(store, {monitor: 200, gone: 200})
+        path = self.await_mirror(store)
 
-        def remove_remotely(user, **options):
+        def remove_gone_as(user, **options):
             name, secret = user.split(":")
             variables = {"LARDER_ACCESS_KEY": name, "LARDER_SECRET_KEY": secret,
                          "LARDER_TLS_CA": store.settings["tls-ca"]}
             run_larder("key", "remove", "gone", "--master", store.url, variables=variables, **options)
 
         # After the upgrade, only the first administrator may manage access keys.
-        remove_remotely(monitor, exit_status=1)
-        remove_remotely(":".join(store.account()))
+        remove_gone_as(monitor, exit_status=1)
+        remove_gone_as(":".join(store.account()))
 
         # The file from before the upgrade undoes nothing.
         newer = self.add_key(store, "newer")
-        self.replace(path, before)
-        self.await_line(store, path, "newer ")
-        self.assertEqual([self.status(store, user) for user in (newer, gone)], [200, 403])
+        self.replace_file(path, before)
+        self.await_line(path, "newer ")
+        self.assert_statuses(store, {newer: 200, gone: 403})
 
         # The earlier release finds the changes in the mirror.
         store.stop()
         start_earlier()
-        self.assertEqual([self.status(store, user) for user in (newer, gone)], [200, 403])
+        self.assert_statuses(store, {newer: 200, gone: 403})
         self.expect(store.request("PUT", "/key", b"x"), 201)

@@ -5,8 +5,7 @@ write_secret() writes a random secret with that prefix to each machine's file "s
 if prefix="". `larder server` remembers options such as --secret from one start to the next.
 
 A token is the file with which a machine joins, and contains the cluster secret and the CA's key. in_force()
-returns the secrets that a machine uses. "a" and "b" are disks. The last argument of assert_refused() is the
-exit status.
+returns the secrets that a machine uses. "a" and "b" are disks.
 """
 import shutil
 import signal
@@ -17,7 +16,7 @@ from supervised import ServerTest, objects, wipe
 from timing import racing, real_timeouts
 from waiting import wait_for
 
-SECRET = ["--secret", "secret"]
+SECRET_OPTION = ["--secret", "secret"]
 
 
 def ca_key(machine):
@@ -28,18 +27,19 @@ class OneMachine(ServerTest):
     def test_only_a_request_replaces_the_ca(self):
         store = self.local_machine()
         store.start("a", "b", "--tls", env=VARIABLES)
-        stored, old = self.fill(store, objects(2)), ca_key(store)
+        stored = self.fill(store, objects(2))
+        old = ca_key(store)
 
         # An ordinary new cluster secret keeps the CA.
         leaked = write_secret(store, prefix="")
-        self.assertIn("does not replace the CA", store.restart("a", "b", *SECRET))
+        self.assertIn("does not replace the CA", store.restart("a", "b", *SECRET_OPTION))
         self.assertEqual(ca_key(store), old)
 
         # The prefix cannot be put before the leaked secret. With a random secret, it replaces the CA even
         # though disk "a", which had the secrets, is lost.
         store.stop()
         (store / "secret").write_text("larder-new-ca:" + leaked)
-        self.assert_refused(store, ["a", "b"], "a former secret follows", 2)
+        self.assert_refused(store, ["a", "b"], "a former secret follows", status=2)
         wipe(store / "a")
         write_secret(store)
         self.assertIn("has replaced the store's CA", store.start("--replace", "a", "b"))
@@ -50,10 +50,14 @@ class OneMachine(ServerTest):
         store.stop()
 
         # The former secret and a short one are refused. A later ordinary secret keeps the new CA.
-        for text, message in ((leaked, "was revoked"), ("larder-new-ca:short", "32 random characters"),
-                              ("larder-new-ca:" + leaked, "a former secret follows")):
-            (store / "secret").write_text(text)
-            self.assert_refused(store, ["a", "b"], message, 2)
+        message_for_secret = {
+            leaked: "was revoked",
+            "larder-new-ca:short": "32 random characters",
+            "larder-new-ca:" + leaked: "a former secret follows",
+        }
+        for secret, message in message_for_secret.items():
+            (store / "secret").write_text(secret)
+            self.assert_refused(store, ["a", "b"], message, status=2)
         write_secret(store, prefix="")
         store.start("a", "b")
         self.assertEqual(in_force(store.home)["ca"], new["ca"])
@@ -61,7 +65,7 @@ class OneMachine(ServerTest):
 
     def test_the_old_ca_is_revoked_without_its_files(self):
         store = self.local_machine()
-        store.options += ["a", "--tls", "--secrets-dir", "keys", "--setup-only", *SECRET]
+        store.options += ["a", "--tls", "--secrets-dir", "keys", "--setup-only", *SECRET_OPTION]
         write_secret(store, prefix="")
         store.run()
         # The directory with the first CA is gone when the new secret arrives.
@@ -75,10 +79,15 @@ class OneMachine(ServerTest):
         write_secret(store, prefix="")
         store.run("--tls-cert", "", "--tls-ca", "")
         shutil.copytree(store / "old", store / "keys", dirs_exist_ok=True)
-        self.assert_refused(store, [], "missing or outdated", 2)
+        self.assert_refused(store, [], "missing or outdated", status=2)
 
 
 class SeveralMachines(FailoverTest):
+    def assert_share_a_new_ca(self, machines, *, old):
+        keys = {ca_key(machine) for machine in machines}
+        self.assertEqual(len(keys), 1)
+        self.assertNotIn(old, keys)
+
     def restart_all(self, machines, *options):
         for machine in machines:
             if machine.running():
@@ -92,29 +101,30 @@ class SeveralMachines(FailoverTest):
         first, second, late = self.new_hosts(3)
         self.found_store(first, "--no-failover")
         self.join(second, first, "b")
-        self.stored, old = self.fill(first, objects(2)), ca_key(first)
+        self.stored = self.fill(first, objects(2))  # assert_serves() reads these objects.
+        old = ca_key(first)
 
-        # One disk is away while the CA and then the cluster secret are replaced.
+        # One disk is offline while the CA and then the cluster secret are replaced.
         second.stop()
         (second / "a").rename(second / "away")
         for prefix in "larder-new-ca:", "":
             write_secret(first, second, prefix=prefix)
-            first.restart("a", *SECRET)
-            second.start("a", "b", "--token", "token", *SECRET)
+            first.restart("a", *SECRET_OPTION)
+            second.start("a", "b", "--token", "token", *SECRET_OPTION)
             second.stop()
 
         # When the disk returns, the old CA's key is removed from it.
         (second / "away").rename(second / "a")
         self.assertIn("has revoked its secrets", second.start("a", "b", "--token", "token"))
         # The second line of the PEM text is the beginning of the key itself.
-        self.assertFalse([path for path in private_files(second / "a", second / "b")
-                          if old.splitlines()[1] in path.read_text()])
+        key_line = old.splitlines()[1]
+        for path in private_files(second / "a", second / "b"):
+            self.assertNotIn(key_line, path.read_text(), path)
 
         # A machine that joins later has never had the old secrets, and refuses them too.
         self.join(late, first)
         self.assertIn("has revoked its secrets", late.restart("a", "--token", second / "token"))
-        # All machines have the same CA, and it is not the old one.
-        self.assertEqual({ca_key(second), ca_key(late)}, {ca_key(first)} - {old})
+        self.assert_share_a_new_ca([first, second, late], old=old)
         self.assert_serves(first)
 
     def test_the_master_gets_the_new_secret_from_a_token(self):
@@ -123,17 +133,18 @@ class SeveralMachines(FailoverTest):
         self.join(second, first)
         first.stop()
         second.stop()
-        old, account = ca_key(first), first.account()
+        old = ca_key(first)
+        account = first.account()
         # Only the second machine is given the new secret. The first gets it from the second's token.
         write_secret(second)
-        second.run("a", *SECRET, "--setup-only")
+        second.run("a", *SECRET_OPTION, "--setup-only")
         second.launch("a")
         self.join(first, second)
         # account() reads the mirror, the file to which the server copies the stored access keys.
         wait_for("the mirror is back", lambda: first.account() == account, ignoring=OSError)
-        self.assertEqual({ca_key(second)}, {ca_key(first)} - {old})
+        self.assert_share_a_new_ca([first, second], old=old)
 
-    def test_a_returning_machine_without_tls(self):
+    def test_without_tls_a_returning_machine_needs_the_new_secret_too(self):
         first, second = self.new_hosts(2)
         self.found_store(first, "--no-tls")
         self.join(second, first)
@@ -143,38 +154,41 @@ class SeveralMachines(FailoverTest):
         # difference.
         write_secret(first, second)
         first.stop()
-        first.launch("a", *SECRET)
+        first.launch("a", *SECRET_OPTION)
         second.launch("a")
         second.await_output("have different cluster secrets")
 
         # With the new secret, it works again.
-        second.restart("a", *SECRET)
+        second.restart("a", *SECRET_OPTION)
         first.await_banner()
         first.settle()
         first.run_larder("put", "greeting", data=b"hello")
         download = second.run_larder("get", "greeting")
-        self.assertEqual((download.stdout_bytes, download.stderr), (b"hello", ""))
+        self.assertEqual(download.stdout_bytes, b"hello")
+        self.assertEqual(download.stderr, "")
 
         # It cannot go back to the former secret.
         second.stop()
-        self.assert_refused(second, ["a", "--token", "token", "--secret", ""], "a former secret", 2)
+        self.assert_refused(second, ["a", "--token", "token", "--secret", ""], "a former secret", status=2)
 
     @real_timeouts
-    def test_a_machine_was_down_throughout(self):
-        first, *others = machines = self.start_cluster()
-        old, account = ca_key(first), first.account()
+    def test_a_machine_that_was_down_gets_the_new_ca_with_the_new_secret(self):
+        machines = self.start_cluster()
+        first, *others = machines
+        old = ca_key(first)
+        account = first.account()
 
         # The other machines replace the CA. The first needs the new cluster secret when it returns.
         first.stop(signal.SIGKILL)
         write_secret(*machines)
-        self.restart_all(others, *SECRET, "--secrets-dir", "keys")
+        self.restart_all(others, *SECRET_OPTION, "--secrets-dir", "keys")
         self.assert_serves(others[0])
         with racing():
             first.launch("a")
             first.await_output("give it the new cluster secret")
-            first.restart("a", *SECRET, "--secrets-dir", "keys")
+            first.restart("a", *SECRET_OPTION, "--secrets-dir", "keys")
         self.await_cluster(*machines)
-        self.assertEqual(set(map(ca_key, others)), {ca_key(first)} - {old})
+        self.assert_share_a_new_ca(machines, old=old)
         self.assertEqual(first.account(), account)
         self.assert_serves(first)
 

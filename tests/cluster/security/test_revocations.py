@@ -16,21 +16,23 @@ from supervised import ServerTest
 from timing import racing, real_timeouts
 from waiting import wait_for
 
-MANY = "".join(f"user{number} {'s' * 40} read\n" for number in range(8000))  # The store cannot hold them.
-EARLIER_COMMIT = "86706ca"
+# The store cannot hold this many access keys. ONE_OF_MANY is one of them, as NAME:SECRET.
+MANY = "".join(f"user{number} {'s' * 40} read\n" for number in range(8000))
+ONE_OF_MANY = f"user7:{'s' * 40}"
+EARLIER_COMMIT = "86706ca"  # This commit already stores the access keys.
 
 
 def mirror(machine):
     return machine.home / "security/credentials"
 
 
-def replace(path, text):
+def replace_file(path, text):
     """Replaces the file atomically, so that the server never reads a part of it."""
     path.with_name("edited").write_text(text)
     path.with_name("edited").rename(path)
 
 
-def without(text, name):
+def without_access_key(text, name):
     return "".join(line for line in text.splitlines(keepends=True) if not line.startswith(name + " "))
 
 
@@ -42,6 +44,10 @@ def add_key(machine, name, *options):
 def statuses(machine, *users):
     """Returns 200 for each NAME:SECRET that the machine accepts, and 403 for the others."""
     return [fetch("GET", machine.url + "/admin/account", None, basic(user)).status for user in users]
+
+
+def root_variables(password):
+    return ["LARDER_ROOT_USER=root", f"LARDER_ROOT_PASSWORD={password}"]
 
 
 def await_statuses(machine, expected):
@@ -58,119 +64,127 @@ def await_mirror(machine, *names):
 
 
 class OneOrTwoMachines(ServerTest):
-    def start_secured(self, store, *args, **how):
+    def start_with_cluster_secret(self, store, *args, **how):
         (store / "secret").write_text("a cluster secret that is long enough\n")
         return store.start(*args, "--secret", "secret", **how)
 
     def join_second_machine(self, first):
         host = self.local_machine().host
         second = self.machine(["--listen", host, "--port", first.port])
-        second.host, second.program = host, first.program
+        second.host = host
+        second.program = first.program
         second.start("a", "--token", first / "a/security/token")
         wait_for("the master keeps two replicas",
                  lambda: first.admin("status")["replicas"] == 2 and first.admin("status")["ready"],
                  ignoring=OSError)
         return second
 
-    def test_a_mirror_that_is_too_large(self):
+    def assert_statuses(self, machine, expected):
+        self.assertEqual(dict(zip(expected, statuses(machine, *expected))), expected)
+
+    def test_removals_take_effect_although_the_mirror_is_too_large_to_be_stored(self):
         def status():
             return store.run_larder("status", exit_status=ANY)
 
         store = self.local_machine()
-        self.start_secured(store, "a")
-        leaked, by_hand = add_key(store, "leaked"), add_key(store, "by-hand")
+        self.start_with_cluster_secret(store, "a")
+        leaked = add_key(store, "leaked")
+        by_hand = add_key(store, "by-hand")
         await_mirror(store, "admin", "leaked", "by-hand")
 
         # Removals take effect, by hand and by command, although the file cannot be stored.
         small = mirror(store).read_text()
-        replace(mirror(store), without(small, "by-hand") + MANY)
-        # This is one of MANY. An edit is in force on its own machine even while it cannot be stored.
-        pending = f"user7:{'s' * 40}"
-        await_statuses(store, {pending: 200})
+        replace_file(mirror(store), without_access_key(small, "by-hand") + MANY)
+        # An edit is in force on its own machine even while it cannot be stored.
+        await_statuses(store, {ONE_OF_MANY: 200})
         for name in ("leaked", "user7"):
             self.assertIn("from the store", store.run_larder("key", "remove", name).stdout)
-        self.assertEqual(statuses(store, leaked, by_hand, pending), [403, 403, 403])
+        self.assert_statuses(store, {leaked: 403, by_hand: 403, ONE_OF_MANY: 403})
         wait_for("the status warns", lambda: "more access keys than the store can hold" in status().stdout)
 
         # The earlier, small file brings none of them back.
-        replace(mirror(store), small)
+        replace_file(mirror(store), small)
         await_mirror(store, "admin")
-        self.assertEqual(statuses(store, leaked, by_hand), [403, 403])
+        self.assert_statuses(store, {leaked: 403, by_hand: 403})
         wait_for("the warning is gone", lambda: "credentials file" not in status().output)
 
     def test_a_group_change_keeps_the_edits_of_a_mirror_that_is_too_large(self):
         store = self.local_machine()
-        self.start_secured(store, "a")
+        self.start_with_cluster_secret(store, "a")
         add_key(store, "ann", "--policy", "readonly")
         await_mirror(store, "admin", "ann")
         edited = mirror(store).read_text().replace("policies=readonly", "policies=readonly status=disabled")
-        replace(mirror(store), edited + MANY)
-        await_statuses(store, {f"user7:{'s' * 40}": 200})
+        replace_file(mirror(store), edited + MANY)
+        await_statuses(store, {ONE_OF_MANY: 200})
+
         store.run_larder("key", "group", "add", "staff", "ann", "ann")
+
         self.assertRegex(store.run_larder("key", "list").stdout, "ann .* disabled .*groups: staff")
 
-    def test_old_files_and_an_old_root_password(self):
-        def start(password):
+    def test_old_mirrors_revive_nothing_and_an_old_root_password_gets_a_warning(self):
+        def restart_with(password):
             store.stop()
-            return store.start("a", "b", env=["LARDER_ROOT_USER=root", f"LARDER_ROOT_PASSWORD={password}"])
+            return store.start("a", "b", env=root_variables(password))
 
         store = self.local_machine()
-        self.assertNotIn("warning: the root", self.start_secured(
-            store, "a", "b", env=["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=first-password"]))
-        old, gone = add_key(store, "app"), add_key(store, "gone")
+        printed = self.start_with_cluster_secret(store, "a", "b", env=root_variables("first-password"))
+        self.assertNotIn("warning: the root", printed)
+        old = add_key(store, "app")
+        gone = add_key(store, "gone")
         await_mirror(store, "root", "app", "gone")
 
         # An old copy of the mirror undoes neither a rotation nor a removal.
         snapshot = mirror(store).read_text()
         new = add_key(store, "app", "--rotate")
         store.run_larder("key", "remove", "gone")
-        replace(mirror(store), snapshot.partition("#revision=")[0])
+        replace_file(mirror(store), snapshot.partition("#revision=")[0])
         await_mirror(store, "root", "app")
-        self.assertEqual(statuses(store, old, gone, new), [403, 403, 200])
+        self.assert_statuses(store, {old: 403, gone: 403, new: 200})
 
         # A return to an earlier root password gets a warning.
-        self.assertNotIn("warning: the root", start("first-password"))
-        start("second-password")
-        self.assertIn("warning: the root access key had another secret key", start("first-password"))
-        start("second-password")
+        self.assertNotIn("warning: the root", restart_with("first-password"))
+        restart_with("second-password")
+        self.assertIn("warning: the root access key had another secret key", restart_with("first-password"))
+        restart_with("second-password")
 
         # The mirror is lost, and its copy comes from a snapshot, in which the old password is current.
         store.stop()
         mirror(store).unlink()
         (store / "b/security-copy/credentials").write_text(snapshot)
         with racing():  # The revoked access keys must not work even for a moment.
-            printed = store.start("a", "b",
-                                  env=["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=first-password"])
+            printed = store.start("a", "b", env=root_variables("first-password"))
         self.assertIn("warning: the root access key had another secret key", printed)
-        self.assertEqual(statuses(store, old, gone, new, "root:first-password"), [403, 403, 200, 200])
+        self.assert_statuses(store, {old: 403, gone: 403, new: 200, "root:first-password": 200})
         self.assertNotIn("-password", store.logs())
 
-    def test_an_upgrade_of_one_machine_at_a_time(self):
+    def test_edits_by_hand_pass_between_machines_of_different_releases(self):
         def revision(machine):
             return mirror(machine).read_text().partition("#revision=")[2].split()[0]
 
-        def exchange_edits():
-            """Each machine adds an access key by hand, and removes the other's."""
-            for number, (editor, other) in enumerate(((first, second), (second, first))):
-                name = f"hand{number}"
-                replace(mirror(editor), mirror(editor).read_text() + f"{name} by-hand read\n")
-                await_mirror(other, "admin", "kept", name)
-                await_statuses(first, {f"{name}:by-hand": 200})
-                replace(mirror(other), without(mirror(other).read_text(), name))
-                await_mirror(editor, "admin", "kept")
-                await_statuses(first, {f"{name}:by-hand": 403, kept: 200})
-                wait_for("the mirrors agree", lambda: revision(first) == revision(second), ignoring=OSError)
+        def add_and_remove_by_hand(name, *, added_on, removed_on):
+            replace_file(mirror(added_on), mirror(added_on).read_text() + f"{name} by-hand read\n")
+            await_mirror(removed_on, "admin", "kept", name)
+            await_statuses(first, {f"{name}:by-hand": 200})
 
+            replace_file(mirror(removed_on), without_access_key(mirror(removed_on).read_text(), name))
+            await_mirror(added_on, "admin", "kept")
+            await_statuses(first, {f"{name}:by-hand": 403, kept: 200})
+            wait_for("the mirrors agree", lambda: revision(first) == revision(second), ignoring=OSError)
+
+        # Both machines begin with the earlier release.
         earlier = build_release(EARLIER_COMMIT) + "/larder"
         first = self.local_machine()
         with patch.object(first, "program", earlier):
-            self.start_secured(first, "a")
+            self.start_with_cluster_secret(first, "a")
             second = self.join_second_machine(first)
             kept = add_key(first, "kept")
             for machine in (first, second):
                 await_mirror(machine, "admin", "kept")
+
+        # Only the first machine is upgraded.
         first.restart("a")
-        exchange_edits()
+        add_and_remove_by_hand("hand0", added_on=first, removed_on=second)
+        add_and_remove_by_hand("hand1", added_on=second, removed_on=first)
 
         # The earlier release reads the revoked secret keys that this one has stored.
         first.program = earlier
@@ -181,11 +195,13 @@ class OneOrTwoMachines(ServerTest):
 
 class ThreeMachines(FailoverTest):
     @real_timeouts
-    def test_a_partition_and_a_takeover(self):
+    def test_a_removal_outlasts_a_partition_and_a_takeover(self):
         """In a takeover, a machine that is cut off makes itself the sole master. Here the third machine is
         that survivor, and the first two are the far side, which in fact continues to run."""
-        first, second, third = machines = self.start_cluster()
-        leaked, revoked = add_key(first, "leaked"), add_key(first, "revoked")
+        machines = self.start_cluster()
+        first, second, third = machines
+        leaked = add_key(first, "leaked")
+        revoked = add_key(first, "revoked")
         for machine in machines:
             await_mirror(machine, "admin", "leaked", "revoked")
 
@@ -225,7 +241,8 @@ class ThreeMachines(FailoverTest):
         self.reconnect(third)
         for machine in machines:
             await_mirror(machine, "admin", "new")
-        self.assertEqual(statuses(third, revoked, new, far), [403, 200, 403])
+        self.assert_statuses(third, {revoked: 403, new: 200, far: 403})
         first.await_output("'far'")
         [copy] = mirror(first).parent.glob("credentials.refused-*")
-        self.assertEqual((copy.read_text(), copy.stat().st_mode & 0o77), (before, 0))
+        self.assertEqual(copy.read_text(), before)
+        self.assertEqual(copy.stat().st_mode & 0o077, 0)

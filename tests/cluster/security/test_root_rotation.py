@@ -22,15 +22,16 @@ def rotate(machine):
 
 
 class RootRotation(ServerTest):
-    def assert_valid(self, machine, valid, *revoked):
-        """Checks that the machine accepts `valid`, and refuses all of `revoked`."""
-        for user in valid, *revoked:
-            self.expect(fetch("GET", machine.url + "/admin/account", None, basic(user)),
-                        200 if user == valid else 403)
+    def assert_access(self, machine, *, accepted, refused):
+        url = machine.url + "/admin/account"
+        self.expect(fetch("GET", url, headers=basic(accepted)), 200)
+        for user in refused:
+            self.expect(fetch("GET", url, headers=basic(user)), 403)
 
     def test_a_restart_undoes_no_rotation(self):
         store = self.local_machine()
-        store.env, store.home = variables("root:leaked"), store / "a"
+        store.env = variables("root:leaked")
+        store.home = store / "a"  # run_larder() needs this, and only a real start would set it.
         store.run("a", "--setup-only")
         # The store has never run, so its first start would undo a rotation. The command therefore refuses.
         self.assertIn("LARDER_ROOT_PASSWORD",
@@ -40,13 +41,13 @@ class RootRotation(ServerTest):
         store.start("a")
         second = rotate(store)
         self.assertIn(IGNORED, store.restart("a"))
-        self.assert_valid(store, second, "root:leaked")
+        self.assert_access(store, accepted=second, refused=["root:leaked"])
 
         # The same holds for a rotation while the store is stopped.
         store.stop()
         third = rotate(store)
         self.assertIn(IGNORED, store.start("a"))
-        self.assert_valid(store, third, second, "root:leaked")
+        self.assert_access(store, accepted=third, refused=[second, "root:leaked"])
 
         # It also holds for a removal.
         store.env = variables(third)
@@ -56,17 +57,21 @@ class RootRotation(ServerTest):
                          data=b"password")
         store.run_larder("key", "remove", "root")
         self.assertIn(IGNORED, store.restart("a"))
-        self.assert_valid(store, "other:password", third)
+        self.assert_access(store, accepted="other:password", refused=[third])
         self.assertNotIn("leaked", store.logs())
 
     def test_a_machine_with_the_old_variables_does_not_revive_the_password(self):
-        first, forgotten = self.local_machine(), self.local_machine()
-        first.env = forgotten.env = variables("root:leaked")
+        first = self.local_machine()
+        first.env = variables("root:leaked")
+        forgotten = self.local_machine()
+        forgotten.env = variables("root:leaked")
         first.start("a")
         forgotten.start("a", "--token", first / "a/security/token")
+
+        # Only the first machine gets a new password, and then also a new name for the root user.
         for current in "root:changed", "renamed:another":
             first.env = variables(current)
             first.restart("a")
             forgotten.restart("a")
-            self.assert_valid(first, current, "root:leaked")
+            self.assert_access(first, accepted=current, refused=["root:leaked"])
             forgotten.await_output(IGNORED)

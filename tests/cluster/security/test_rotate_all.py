@@ -245,22 +245,29 @@ class TwoMasters(SeparateMasters, MastersTest):
         tickets = [redirect(old, *request) for request in requests]
 
         public = policy(statement("s3:GetObject", "arn:aws:s3:::bucket/*", Principal="*")).encode()
-        delayed = []
-        for method, query, body in (("PUT", "policy", public),
-                                    ("POST", "delete", b"<Delete><Object><Key>a</Key></Object></Delete>")):
-            connection = s3.begin(method, "/bucket", body, {"Expect": "100-continue"}, **{query: ""})
+        delayed_bodies = {}
+
+        def begin_delayed(method, body, **query):
+            connection = s3.begin(method, "/bucket", body, {"Expect": "100-continue"}, **query)
             self.addCleanup(connection.close)
             self.expect(connection.answer(), 100)
-            delayed.append((connection, body))
+            delayed_bodies[connection] = body
+
+        begin_delayed("PUT", public, policy="")
+        begin_delayed("POST", b"<Delete><Object><Key>a</Key></Object></Delete>", delete="")
 
         watches = [self.watch(master, old) for master in cluster.masters]
 
         # The rotation ends all of them, while the new secret key gets tickets that work.
         file = pathlib.Path(cluster.path("keys"))
         self.key_command(follower.url, old, "rotate-all", file, "--json")
-        responses = [connection.send(body).answer() for connection, body in delayed]
-        for response in responses + [fetch(*ticket) for ticket in tickets]:
-            self.assertIn(b"have been rotated", self.expect(response, 503).body)
+        for connection, body in delayed_bodies.items():
+            connection.send(body)
+            refusal = self.expect(connection.answer(), 503)
+            self.assertIn(b"have been rotated", refusal.body)
+        for ticket in tickets:
+            refusal = self.expect(fetch(*ticket), 503)
+            self.assertIn(b"have been rotated", refusal.body)
         self.expect(session.get("/bucket"), 403)
         [new] = credentials_in(file)
         for request in requests:
@@ -280,7 +287,7 @@ class TwoShards(SeparateMasters, ShardsTest):
             return self.key_command(relay.address, caller, "rotate-all", file, *args, **options)
 
         # A run that is killed before it gets the response has already saved the new secret keys.
-        started = queue.SimpleQueue()
+        started = queue.SimpleQueue()  # It passes the process to the relay's thread.
         relay.lose_response(ROTATE, meanwhile=lambda: started.get().kill())
         process = subprocess.Popen([LARDER, "key", "rotate-all", file, "--json", "-m", relay.address],
                                    env=os.environ | variables_of(caller), stdout=subprocess.DEVNULL)

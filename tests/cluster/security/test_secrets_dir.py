@@ -6,7 +6,7 @@ credentials file among the secrets, to which the server copies the stored access
 
 in_force() returns the secrets that a machine uses, and private_files() lists the secret files in directories.
 write_secret() writes a new cluster secret to the file "secret". That secret also replaces the CA, unless
-prefix="". The last argument of assert_refused() is the exit status.
+prefix="".
 """
 import shutil
 
@@ -21,23 +21,24 @@ RELEASE_1_4 = "7081097b"
 
 
 class SecretsDir(ServerTest):
-    def new_store(self, *options, program=LARDER):
-        """Returns a stopped store with two objects, and notes its secrets for assert_unchanged()."""
+    def new_stopped_store(self, *options, program=LARDER):
+        """Returns a store with two objects. Saves them in `self.stored`, and its secrets in
+        `self.secrets_at_start`."""
         store = self.local_machine()
         store.program = program
         store.start("a", "b", "--tls", *options, env=VARIABLES + WEBHOOK)
         self.stored = self.fill(store, objects(2))
         store.stop()
-        self.before = in_force(store / "a")
+        self.secrets_at_start = in_force(store / "a")
         return store
 
-    def assert_unchanged(self, store):
-        self.assertEqual(in_force(store / "a"), self.before)
-        self.assertEqual((store / "a/security/ca.pem").read_text(), self.before["ca"])
+    def assert_same_secrets_and_objects(self, store):
+        self.assertEqual(in_force(store / "a"), self.secrets_at_start)
+        self.assertEqual((store / "a/security/ca.pem").read_text(), self.secrets_at_start["ca"])
         self.assert_readable(store, self.stored)
 
     def test_the_secrets_move_and_return(self):
-        store = self.new_store()
+        store = self.new_stopped_store()
         # Only disk "b" has this saved mirror, so it must be moved and not deleted. "old" is not larder's.
         (store / "b/security-copy/credentials.refused-1").write_text("unique")
         (store / "a/security/old").mkdir()
@@ -52,85 +53,91 @@ class SecretsDir(ServerTest):
         foreign.touch()
         self.assertEqual(private_files(store / "a"), [])
         self.assertIn("hush", (store / "system/keys/minio-webhooks").read_text())
-        self.assert_unchanged(store)
+        self.assert_same_secrets_and_objects(store)
 
         # They move on to another directory, and leave the disk that has returned.
         store.restart("a", "b", "--secrets-dir", "other")
         self.assertEqual(private_files(store / "a", store / "b", store / "system/keys"), [foreign])
         self.assertEqual((store / "other/security/credentials.refused-1").read_text(), "unique")
-        self.assertFalse(any(path.stat().st_mode & 0o077 for path in private_files(store / "other")))
+        for path in private_files(store / "other"):
+            self.assertEqual(path.stat().st_mode & 0o077, 0, path)
         self.assertNotIn("have moved", store.restart("a", "b"))
         self.assertRegex(store.run_larder("config").stdout, r"secrets-dir +\S+/other")
-        self.assert_unchanged(store)
+        self.assert_same_secrets_and_objects(store)
 
         # Without the setting, they return to the data disks.
         self.assertIn("move back", store.run_larder("config", "unset", "secrets-dir", "--yes").stdout)
-        store.await_banner(2)
+        store.await_banner(count=2)
         self.assertEqual(private_files(store / "other"), [])
         self.assertTrue((store / "b/security-copy/secret").exists())
-        self.assert_unchanged(store)
+        self.assert_same_secrets_and_objects(store)
 
     def test_an_open_store_gets_its_first_access_key(self):
         store = self.local_machine()
         store.start("a", "--secrets-dir", "keys")
         store.run_larder("key", "add", "owner", "--permissions", "keys")
         # The first access key makes the server start again, with a cluster secret.
-        store.await_banner(2)
+        store.await_banner(count=2)
         self.assertTrue((store / "keys/security/secret").exists())
         self.assertEqual(private_files(store / "a"), [])
 
-    def test_refusals(self):
-        store = self.new_store()
+    def test_the_secrets_need_a_directory_outside_the_data_directories(self):
+        store = self.new_stopped_store()
         (store / "link").symlink_to("b")
         (store / "file").write_text("secrets-dir = keys")
 
-        # The secrets need a directory of their own, outside the data directories.
-        self.assert_refused(store, ["a", "b", "--config", "file"], "relative path", 2)
-        for options, message in ((["a/keys"], "is in the data directory"),
-                                 (["link"], "is in the data directory"),
-                                 (["file/keys"], "not a directory"),
-                                 (["keys", "--secret", "a/security/secret"], "Put it on the system disk")):
-            self.assert_refused(store, ["a", "b", "--secrets-dir", *options], message, 2)
+        def check(*options, says):
+            self.assert_refused(store, ["a", "b", *options], says, status=2)
+
+        check("--config", "file", says="relative path")
+        check("--secrets-dir", "a/keys", says="is in the data directory")
+        check("--secrets-dir", "link", says="is in the data directory")
+        check("--secrets-dir", "file/keys", says="not a directory")
+        check("--secrets-dir", "keys", "--secret", "a/security/secret", says="Put it on the system disk")
+
+    def test_a_move_that_would_mix_up_or_lose_secrets_is_refused(self):
+        store = self.new_stopped_store()
 
         # A directory with outdated secrets, or one that belongs to another store, is refused.
         shutil.copytree(store / "a/security", store / "outdated/security")
         (store / "a/security/secret").write_text("a secret that was changed in place")
         store.run("a", "b", "--secrets-dir", "keys", "--setup-only")
-        self.assert_refused(store, ["a", "b", "--secrets-dir", "outdated"], "cluster secret differs", 2)
-        self.assert_refused(store, ["c", "--secrets-dir", "keys"], "secrets of another store", 2)
-        self.assert_refused(store, ["c", "--secrets-dir", "b"], "a data directory of a store", 2)
+        self.assert_refused(store, ["a", "b", "--secrets-dir", "outdated"], "cluster secret differs",
+                            status=2)
+        self.assert_refused(store, ["c", "--secrets-dir", "keys"], "secrets of another store", status=2)
+        self.assert_refused(store, ["c", "--secrets-dir", "b"], "a data directory of a store", status=2)
 
         # So is a move that would delete the file of --secret.
         self.assert_refused(store, ["a", "b", "--secrets-dir", "", "--secret", "keys/security/secret"],
-                            "would delete", 2)
+                            "would delete", status=2)
 
-    def test_links_and_moves_by_hand(self):
-        store = self.new_store()
+    def test_the_secrets_can_be_moved_by_hand(self):
+        store = self.new_stopped_store()
         # The operator has moved the secrets, and left a link in their place.
         (store / "keys").mkdir()
         (store / "a/security").rename(store / "keys/security")
         (store / "a/security").symlink_to("../keys/security")
         store.start("a", "b", "--secrets-dir", "keys")
-        self.assert_unchanged(store)
+        self.assert_same_secrets_and_objects(store)
         store.stop()
 
         # The directory can also be renamed while the store is stopped.
         (store / "a/security").unlink()
         (store / "keys").rename(store / "moved")
         store.start("a", "b", "--secrets-dir", "moved")
-        self.assert_unchanged(store)
+        self.assert_same_secrets_and_objects(store)
 
-    def test_the_directory_is_lost(self):
-        store = self.new_store("--secrets-dir", "keys")
+    def test_a_lost_directory_needs_a_backup_and_an_old_backup_revives_nothing(self):
+        store = self.new_stopped_store("--secrets-dir", "keys")
         # Without the directory, neither unsetting the option nor an ordinary new secret lets the store start.
         # The token in the backup does.
         (store / "keys").rename(store / "backup")
         write_secret(store, prefix="")
         for options in [], ["--secrets-dir", ""], ["--secret", "secret"]:
-            self.assert_refused(store, ["a", "b", *options], "missing or outdated", 2)
+            self.assert_refused(store, ["a", "b", *options], "missing or outdated", status=2)
         store.start("a", "b", "--token", "backup/security/token")
         wait_for("the mirror is back", lambda: store.account() == ROOT, ignoring=OSError)
-        self.assert_unchanged(store)
+        self.assert_same_secrets_and_objects(store)
 
         # A backup from before a leak does not bring the old secrets back.
         write_secret(store)
@@ -139,7 +146,9 @@ class SecretsDir(ServerTest):
         store.stop()
         shutil.rmtree(store / "keys")
         shutil.copytree(store / "backup", store / "keys")
-        self.assert_refused(store, ["a", "b", "--secret", ""], "missing or outdated", 2)
+        self.assert_refused(store, ["a", "b", "--secret", ""], "missing or outdated", status=2)
+
+        # The remembered --secret still names the new cluster secret. With it, the outdated mirror is dropped.
         store.run("a", "b", "--setup-only")
         self.assertIsNone(store.account())
         store.start("a", "b")
@@ -149,7 +158,7 @@ class SecretsDir(ServerTest):
 
     def test_a_copy_of_the_old_secret_saves_the_access_keys(self):
         """The stored access keys are encrypted with the cluster secret."""
-        store = self.new_store("--secrets-dir", "keys")
+        store = self.new_stopped_store("--secrets-dir", "keys")
         shutil.copy(store / "keys/security/secret", store / "old-secret")
         shutil.rmtree(store / "keys")
         write_secret(store)
@@ -158,28 +167,30 @@ class SecretsDir(ServerTest):
         wait_for("the mirror is back", lambda: store.account() == ROOT, ignoring=OSError)
 
         store.restart("a", "b", "--secret", "secret")
-        self.assertNotEqual(in_force(store / "a")["secret"], self.before["secret"])
+        self.assertNotEqual(in_force(store / "a")["secret"], self.secrets_at_start["secret"])
         self.assertEqual(store.account(), ROOT)
         self.assert_readable(store, self.stored)
 
-    def test_the_first_disk_is_replaced(self):
-        store = self.new_store("--secrets-dir", "keys")
+    def test_the_secrets_survive_the_replacement_of_the_first_disk(self):
+        store = self.new_stopped_store("--secrets-dir", "keys")
         wipe(store / "a")
         store.start("--replace", "a", "b")
-        self.assert_unchanged(store)
+        self.assert_same_secrets_and_objects(store)
         self.assertEqual(private_files(store / "a", store / "b"), [])
 
     def test_an_upgrade_changes_nothing(self):
         earlier = build_release(RELEASE_1_4) + "/larder"
-        store = self.new_store(program=earlier)
-        files, contents = private_files(store / "a", store / "b"), snapshot(store / "a/security")
+        store = self.new_stopped_store(program=earlier)
+        files = private_files(store / "a", store / "b")
+        contents = snapshot(store / "a/security")
+
         store.program = LARDER
         store.start("a", "b", env=VARIABLES + WEBHOOK)
         self.assertEqual(private_files(store / "a", store / "b"), files)
         for name in "secret", "ca-key.pem", "server.pem":
             path = store / "a/security" / name
             self.assertEqual(path.read_bytes(), contents[path])
-        self.assert_unchanged(store)
+        self.assert_same_secrets_and_objects(store)
         store.stop()
 
         # The earlier release would create other secrets, so it runs only after they have moved back.
@@ -190,4 +201,4 @@ class SecretsDir(ServerTest):
         store.run("a", "b", "--secrets-dir", "", "--setup-only")
         store.program = earlier
         store.start("a", "b")
-        self.assert_unchanged(store)
+        self.assert_same_secrets_and_objects(store)

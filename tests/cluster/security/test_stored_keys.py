@@ -31,8 +31,9 @@ MONITOR = "monitor:the-secret-of-monitor"
 
 class KeysTest:
     def options(self):
-        """Returns the options of a store whose file has an account with the keys permission."""
-        self.secret_options = Secret().options
+        """Returns the options of a store. Keeps its cluster secret, and the path of its credentials file."""
+        self.first_secret = Secret()
+        self.secret_options = self.first_secret.options
         self.file = file_with("%s %s keys\n%s admin\n" % (*ROOT, MONITOR.replace(":", " ")))
         return {"volumes": 1, "master_options": ["--credentials", self.file, *self.secret_options],
                 "volume_options": self.secret_options}
@@ -79,6 +80,7 @@ class OneMaster(KeysTest, BackupTest):
         return self.new_cluster(**with_endpoint(*options.pop("master_options"), **options))
 
     def restart(self, cluster, *options):
+        """Starts the master again with only these options, and does not wait until it is ready."""
         cluster.master.stop()
         cluster.master = cluster.new_master(options)
         cluster.start_master(ready=False)
@@ -277,22 +279,23 @@ class OneMaster(KeysTest, BackupTest):
 
         def change_secret():
             """Restarts both servers with a new cluster secret, and returns its options."""
-            cluster.volumes[0].stop()
-            secret = Secret().options
-            cluster.volumes[0].argv[cluster.volumes[0].argv.index("--secret") + 1] = secret[1]
-            cluster.volumes[0].start()
-            self.restart(cluster, *file, *secret)
-            return secret
+            secret = Secret()
+            [volume] = cluster.volumes
+            volume.stop()
+            volume.argv[volume.argv.index("--secret") + 1] = secret.path
+            volume.start()
+            self.restart(cluster, *file, *secret.options)
+            return secret.options
 
         # After a change of the cluster secret, --previous-secret is needed once.
-        second = change_secret()
+        second_secret = change_secret()
         self.assertIn(b"--previous-secret", self.expect(curl("-u", app, cluster.url + "/key"), 503).body)
         self.assertEqual(self.status(cluster.master, OWNER), 200)
-        self.restart(cluster, *file, *second, "--previous-secret", self.secret_options[1])
+        self.restart(cluster, *file, *second_secret, "--previous-secret", self.first_secret.path)
         self.assertEqual(self.status(cluster.master, app), 200)
         # This event says that the access keys are now encrypted with the new secret.
         wait_for_log(cluster.master, "accounts-resealed")
-        self.restart(cluster, *file, *second)
+        self.restart(cluster, *file, *second_secret)
         self.assertEqual(self.status(cluster.master, app), 200)
 
         # If the previous secret is lost, the stored access keys can only be discarded.
