@@ -1,9 +1,9 @@
 """A machine of `larder server` uses the address that the store knows, or says what has changed.
 
 Each machine has its own network namespace, and the addresses are 10.9.0.1, 10.9.0.2 and so on. Its first disk
-is "a", whose volume server has port 3001. found_store() starts a store, and move() changes a machine's address.
-seats() returns the hosts that run etcd. The banner is what `larder server` prints after each start, so
-await_banner(2) waits for an automatic restart.
+is "a", whose volume server has port 3001. found_store() starts a store, and move() changes a machine's
+address. seats() returns the hosts that run etcd. launch() starts a machine without waiting for it. The banner
+is what `larder server` prints after each start, so await_banner(count=2) waits for an automatic restart.
 """
 import os
 import signal
@@ -27,8 +27,10 @@ class AddressTest(FailoverTest):
 
     def add_address(self, machine, host=None):
         host = host or machine.host
-        ip([f"addr add {host}/64 dev eth0 nodad" if ":" in host else f"addr add {host}/24 dev eth0"],
-           machine.prefix)
+        if ":" in host:
+            ip([f"addr add {host}/64 dev eth0 nodad"], machine.prefix)  # "nodad" makes it usable at once.
+        else:
+            ip([f"addr add {host}/24 dev eth0"], machine.prefix)
 
     def remove_address(self, machine):
         prefix_length = 64 if ":" in machine.host else 24
@@ -51,8 +53,9 @@ class AddressTest(FailoverTest):
 
 @real_timeouts
 class Cluster(AddressTest):
-    def test_late_network_and_swapped_addresses(self):
-        first, second, third = machines = self.new_hosts(3)
+    def test_the_store_recovers_from_a_late_network_and_from_swapped_addresses(self):
+        machines = self.new_hosts(3)
+        first, second, third = machines
         # On arm64, etcd 3.4 prints a warning before its version.
         self.give_etcd(third, f'echo "etcd on unsupported platform"; /bin/sleep 0.1; exec {ETCD} "$@"')
         self.add_other_network(third)
@@ -70,13 +73,13 @@ class Cluster(AddressTest):
         self.await_cluster(*machines)
 
         # Two machines swap their addresses. The store refuses that, and says how to undo it.
-        swaps = (second, "10.9.0.2", "10.9.0.3"), (third, "10.9.0.3", "10.9.0.2")
-        for machine, _, new in swaps:
-            machine.stop()
-            self.move(machine, new)
-        for machine, _, _ in swaps:
-            machine.launch("a")
-        for machine, old, new in swaps:
+        second.stop()
+        self.move(second, "10.9.0.3")
+        third.stop()
+        self.move(third, "10.9.0.2")
+        second.launch("a")
+        third.launch("a")
+        for machine, old, new in ((second, "10.9.0.2", "10.9.0.3"), (third, "10.9.0.3", "10.9.0.2")):
             banner = machine.await_banner()
             self.assertIn(f"knows this machine as {old}, and has not accepted the address {new}", banner)
             self.assertIn("give them the old ones back", banner)
@@ -89,15 +92,16 @@ class Cluster(AddressTest):
         self.assertNotIn("--lost", first.run_larder("status", exit_status=ANY).output)
 
         # That advice is enough, without a restart.
-        for machine, old, _ in swaps:
-            self.move(machine, old)
+        self.move(second, "10.9.0.2")
+        self.move(third, "10.9.0.3")
         self.await_cluster(*machines)
         self.assertEqual(seats(first), ["10.9.0.1", "10.9.0.2", "10.9.0.3"])
         self.assert_serves(second)
 
     @unittest.skipUnless(os.environ.get("SOAK"), "runs in `make soak`")
-    def test_addresses_change_while_the_machines_run(self):
-        first, second, third = machines = self.new_hosts(3)
+    def test_the_store_follows_addresses_that_change_while_it_runs(self):
+        machines = self.new_hosts(3)
+        first, second, third = machines
         self.add_other_network(third)
         self.start_cluster(*machines)
         self.remove_address(third)
@@ -105,10 +109,9 @@ class Cluster(AddressTest):
         self.add_address(third)
         self.await_cluster(*machines)
 
-        for machine in second, third:
-            # 10.9.0.2 becomes 10.9.0.20, and 10.9.0.3 becomes 10.9.0.30.
-            self.move(machine, machine.host + "0")
-            self.await_host(machine, machine.host)
+        for machine, new_address in ((second, "10.9.0.20"), (third, "10.9.0.30")):
+            self.move(machine, new_address)
+            self.await_host(machine, new_address)
             self.await_cluster(*machines)
         self.assertEqual(seats(first), ["10.9.0.1", "10.9.0.20", "10.9.0.30"])
         first.stop()
@@ -117,7 +120,7 @@ class Cluster(AddressTest):
 
 @real_timeouts
 class SoleMaster(AddressTest):
-    def test_does_not_leave_the_network_of_the_others(self):
+    def test_it_does_not_leave_the_network_of_the_others(self):
         first, second = self.new_hosts(2)
         self.found_store(first)
         self.join(second, first)
@@ -147,7 +150,8 @@ class SoleMaster(AddressTest):
 
     def test_a_joined_machine_gets_a_new_ipv6_address_while_it_runs(self):
         """The restart does not depend on the options that were meant for the first start."""
-        first, second = self.host(ipv6=True), self.host(ipv6=True)
+        first = self.host(ipv6=True)
+        second = self.host(ipv6=True)
         first.start("a", "--listen", "::")
         self.join(second, first)
         first.run_larder("put", "greeting", data=b"hello")
@@ -157,9 +161,9 @@ class SoleMaster(AddressTest):
         self.remove_address(second)
         second.await_output("has lost the address fd00::2")
         self.add_address(second, "fd00::20")
-        self.assertEqual(second.await_banner(2).count("has joined the store, with 2 disks"), 2)
+        self.assertEqual(second.await_banner(count=2).count("has joined the store, with 2 disks"), 2)
         self.assertIn("[fd00::20]:3001", first.run_larder("status", exit_status=ANY).stdout)
-        self.assertEqual(second.run_larder("get", "greeting").output, "hello")
+        self.assertEqual(second.run_larder("get", "greeting").stdout, "hello")
 
     def test_one_machine_returns_to_its_address(self):
         [store] = self.new_hosts(1)
@@ -170,16 +174,18 @@ class SoleMaster(AddressTest):
         # The machine starts without its address, and takes it again as soon as it appears.
         store.stop()
         self.remove_address(store)
-        self.assertIn(f"no longer has the address 10.9.0.1, so it uses {OTHER_ADDRESS}", self.found_store(store))
+        banner = self.found_store(store)  # This only starts the existing store again.
+        self.assertIn(f"no longer has the address 10.9.0.1, so it uses {OTHER_ADDRESS}", banner)
         self.add_address(store)
-        store.await_banner(2)
+        store.await_banner(count=2)
         self.await_volumes(store, "10.9.0.1:3001")
         self.assert_readable(store, stored)
 
-    def test_all_default_routes_have_the_same_address(self):
-        first, second = machines = self.new_hosts(2)
-        for machine in machines:
-            self.add_other_network(machine)
+    def test_a_join_explains_an_address_that_both_machines_have(self):
+        first, second = self.new_hosts(2)
+        self.add_other_network(first)
+        self.add_other_network(second)
+
         # The first machine advertises the address of its default route, which the second machine has too.
         self.found_store(first)
         self.copy_token(first, second)

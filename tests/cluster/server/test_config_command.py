@@ -1,7 +1,9 @@
 """`larder config`, the warning about deleted lines, and the other programs' options in server.conf.
 
-`larder server` remembers many settings on its disks, so deleting a line does not reset them.
-`larder config unset` resets such a setting, and restarts the store. "a", "b" and so on are disks.
+`larder server` is a supervisor that runs a master, and a volume server for each disk. It remembers many
+settings on its disks, so deleting a line does not reset them. `larder config unset` resets such a setting,
+and restarts the store. "a", "b" and so on are disks, and `store / "a"` is such a path. start() returns the
+output of the start, and fill() stores objects and returns them.
 """
 import os
 import pathlib
@@ -9,6 +11,8 @@ import re
 import shutil
 import signal
 import subprocess
+import unittest
+from typing import NamedTuple
 
 from access import basic
 from certificates import openssl
@@ -19,6 +23,16 @@ from supervised import LARDER, ServerTest, objects
 from waiting import wait_for
 
 CONFIG = ("--config", "server.conf")
+
+
+class Setting(NamedTuple):
+    value: str
+    origin: str
+
+
+def write_private_file(path, line):
+    path.write_text(line + "\n")
+    path.chmod(0o600)
 
 
 def restart_with_config(machine, lines, *args, **how):
@@ -32,11 +46,15 @@ def restart_with_config(machine, lines, *args, **how):
 def settings(machine):
     """Returns the value and the origin of each setting, with paths relative to the machine's directory."""
     table = machine.run_larder("config").stdout.replace(f"{machine.top}/", "")
-    rows = (re.fullmatch(r"(\S+) +(.*?)  +(.*)", line).groups() for line in table.splitlines()[1:])
-    return {name: (value, origin) for name, value, origin in rows}
+    found = {}
+    for line in table.splitlines()[1:]:  # The first line has the headings.
+        name, value, origin = re.fullmatch(r"(\S+) +(.*?)  +(.*)", line).groups()
+        found[name] = Setting(value, origin)
+    return found
 
 
 def unset(machine, name):
+    """Runs `larder config unset --yes`, and waits until the store has settled after its restart."""
     finished = machine.run_larder("config", "unset", name, "--yes")
     machine.read_settings()
     machine.catch_up()
@@ -46,6 +64,12 @@ def unset(machine, name):
 def arguments_of(machine, part):
     """Returns the command line of the machine's "master", or of the volume server of a disk."""
     return pathlib.Path(f"/proc/{machine.parts().get(part)}/cmdline").read_text().split("\0")
+
+
+def options_in_help(text):
+    """Returns the description of each long option in a program's help, joined into one line."""
+    entries = re.split(r"(?m)^  (?:-., |    )--", text)[1:]  # An entry begins with "  -x, --" or "      --".
+    return {re.match(r"[\w-]+", entry)[0]: " ".join(entry.split()) for entry in entries}
 
 
 def complaint_about_huge_value(command, option):
@@ -62,32 +86,50 @@ class ConfigTest(ServerTest):
         store.more = {"master": ["--cache=9M", "--threads=1", "--fallback=http://u:hush@127.0.0.1:1/?hush"],
                       "volume": ["--reserve=2M"]}
         # The file has a byte order mark, Windows line endings, and loose spellings of the names.
-        lines = ("\ufeffdir = a\r\ndir = b\r\n# Comment\r\nCORS = https://a.example\r\n"
-                 "cors = https://b.example\r\ncache = 8M # small\r\nscrub_days = 0\r\nmaster-reserve = 1M\r\n"
-                 "no-md5sum\r\nupload-pause = 9m\r\nzone = one\r\nrepair-share = 30%\r\n")
+        lines = ("\ufeffdir = a\r\n"  # line 1
+                 "dir = b\r\n"
+                 "# Comment\r\n"
+                 "CORS = https://a.example\r\n"  # line 4
+                 "cors = https://b.example\r\n"
+                 "cache = 8M # small\r\n"  # line 6
+                 "scrub_days = 0\r\n"
+                 "master-reserve = 1M\r\n"
+                 "no-md5sum\r\n"  # line 9
+                 "upload-pause = 9m\r\n"
+                 "zone = one\r\n"
+                 "repair-share = 30%\r\n")
         restart_with_config(store, lines, "--zone", "two",
                             env=["MINIO_ROOT_USER=hush-name", "MINIO_ROOT_PASSWORD=hush-password",
                                  "MINIO_DOMAIN=s3.example",
                                  "MINIO_NOTIFY_WEBHOOK_ENDPOINT=http://127.0.0.1:1/hush"])
 
-        # The report has each setting's value and origin, but no secret. All secrets here contain "hush".
+        # The report has each setting's value and origin.
         found = settings(store)
-        expected = {"dir": ("a,b", "server.conf:1,2"), "cache": ("8M", "server.conf:6"),
-                    "cors": ("https://a.example,https://b.example", "server.conf:4,5"),
-                    "md5sum": ("off", "server.conf:9"), "zone": ("two", "command line"),
-                    "s3-domain": ("s3.example", "variable MINIO_DOMAIN"), "replicas": ("2 (auto)", "default"),
-                    "root-user": ("(hidden)", "variable MINIO_ROOT_USER"), "failover": ("on", "default")}
-        self.assertEqual({name: found[name] for name in expected}, expected)
-        self.assertIn("master-defaults.conf:", found["master-threads"][1])
-        self.assertIn("volume-defaults.conf:", found["reserve"][1])
-        self.assertNotIn("hush", store.run_larder("config").output + (store / "b/settings.json").read_text())
+        self.assertEqual(found["dir"], Setting("a,b", "server.conf:1,2"))
+        self.assertEqual(found["cors"], Setting("https://a.example,https://b.example", "server.conf:4,5"))
+        self.assertEqual(found["cache"], Setting("8M", "server.conf:6"))
+        self.assertEqual(found["md5sum"], Setting("off", "server.conf:9"))
+        self.assertEqual(found["zone"], Setting("two", "command line"))
+        self.assertEqual(found["s3-domain"], Setting("s3.example", "variable MINIO_DOMAIN"))
+        self.assertEqual(found["root-user"], Setting("(hidden)", "variable MINIO_ROOT_USER"))
+        self.assertEqual(found["replicas"], Setting("2 (auto)", "default"))
+        self.assertEqual(found["failover"], Setting("on", "default"))
+        self.assertIn("master-defaults.conf:", found["master-threads"].origin)
+        self.assertIn("volume-defaults.conf:", found["reserve"].origin)
+
+        # Neither the report nor its copy on a disk has a secret. All secrets here contain "hush".
+        self.assertNotIn("hush", store.run_larder("config").output)
+        self.assertNotIn("hush", (store / "b/settings.json").read_text())
+
+        # One setting can be asked for, even with a loose spelling.
         self.assertEqual(store.run_larder("config", "--json", "Scrub_Days").json()["value"], "0")
         self.assertIn("no setting 'colour'", store.run_larder("config", "colour", exit_status=2).stderr)
 
         # The programs have got the options from the file.
-        self.assertLess({"--cache=8M", "--reserve=1M", "--upload-pause=9m"},
-                        set(arguments_of(store, "master")))
-        self.assertLess({"--scrub-days=0", "--upload-pause=9m"}, set(arguments_of(store, "b")))
+        for option in ("--cache=8M", "--reserve=1M", "--upload-pause=9m"):
+            self.assertIn(option, arguments_of(store, "master"))
+        for option in ("--scrub-days=0", "--upload-pause=9m"):
+            self.assertIn(option, arguments_of(store, "b"))
         response = fetch("GET", store.url + "/key", None, {"Origin": "https://a.example"}, follow=False)
         self.assertIn("access-control-allow-origin", response.headers)
 
@@ -101,11 +143,11 @@ class ConfigTest(ServerTest):
         self.assertIn("has changed since the start", store.run_larder("config").stderr)
 
         # An invalid line is reported before a restart would fail.
-        for line in "scrub-dyas = 7", "scrub-days = often":
-            (store / "server.conf").write_text(f"dir = a,b\n{line}\n")
-            output = store.run_larder("config").output
-            self.assertRegex(output, f"server.conf:2: {line.split()[0]}: .*\n.*before you restart")
-            self.assertNotIn("Restart the server", output)
+        for name, value in (("scrub-dyas", "7"), ("scrub-days", "often")):
+            (store / "server.conf").write_text(f"dir = a,b\n{name} = {value}\n")
+            report = store.run_larder("config")
+            self.assertRegex(report.stderr, f"server.conf:2: {name}: .*\n.*before you restart")
+            self.assertNotIn("Restart the server", report.output)
 
         # A stopped store still has a report, and refuses to start with an invalid line or a secret.
         store.stop()
@@ -120,7 +162,7 @@ class ConfigTest(ServerTest):
         store = self.local_machine()
         store.start("a")
         defaults = {row["name"]: row["default"] for row in store.run_larder("config", "--json").json()}
-        server_options = re.findall(r"(?m)^  (?:-., |    )--([\w-]+)", run_larder("server", "--help").stdout)
+        server_options = options_in_help(run_larder("server", "--help").stdout)
 
         # `larder server` sets these options itself.
         managed = (r"db|volumes|subvolumes|socket-dir|cluster.*|join|credentials-role|unready-file|founding"
@@ -128,15 +170,14 @@ class ConfigTest(ServerTest):
 
         for part in ("master", "volume"):
             program = f"{BIN}/larder-{part}"
-            for entry in re.split(r"(?m)^  (?:-., |    )--", run_command(program, "--help").stdout)[1:]:
-                option = entry.split()[0]
+            for option, description in options_in_help(run_command(program, "--help").stdout).items():
                 if option in server_options or re.fullmatch(managed, option):
                     continue
                 # Both programs have these two options, so the master's gets a prefix in the file.
                 has_prefix = part == "master" and option in ("reserve", "pool-threads")
                 name = f"master-{option}" if has_prefix else option
                 if defaults[name] != "none":
-                    self.assertIn("(default: " + defaults[name], " ".join(entry.split()))
+                    self.assertIn("(default: " + defaults[name], description)
                 if (part, option) != ("master", "threads"):  # The volume servers have the lower limit.
                     self.assertEqual(complaint_about_huge_value([LARDER, "server"], name),
                                      complaint_about_huge_value([program], option), name)
@@ -152,10 +193,12 @@ class ConfigTest(ServerTest):
         # Each start, and the status, name the settings that are still in force without their lines.
         # "relay" is missing here, because it is not remembered.
         names = ["replicas", "erasure", "zone", "failover", "name"]
+        advice = re.compile(r"'larder config unset (\S+)'")
         for _ in range(2):
-            for output in (restart_with_config(store, "", "a", "b", "c", "d"),
-                           store.run_larder("status", exit_status=ANY).output):
-                self.assertEqual(re.findall(r"'larder config unset (\S+)'", output), names)
+            banner = restart_with_config(store, "", "a", "b", "c", "d")
+            self.assertEqual(advice.findall(banner), names)
+            status = store.run_larder("status", exit_status=ANY)
+            self.assertEqual(advice.findall(status.stderr), names)
 
         # Unsetting needs a confirmation, and a dry run shows the consequences.
         self.assertIn("already has its default", unset(store, "relay").stdout)
@@ -189,17 +232,17 @@ class ConfigTest(ServerTest):
 
         # The next start carries out the request.
         store.start("a")
-        self.assertEqual(settings(store)["zone"][1], "default")
+        self.assertEqual(settings(store)["zone"].origin, "default")
         self.assertNotIn("will change", unset(store, "zone").output)
 
 
 class SafetyTest(ServerTest):
     def test_unset_never_opens_or_stops_the_store(self):
         store = self.local_machine(tls=False)  # The certificate turns TLS on, and `unset` turns it off.
-        files = {"secret": "s" * 40, "keys": "app the-secret-of-app admin", "password": "p" * 20}
-        for name, text in files.items():
-            (store / name).write_text(text + "\n")
-            (store / name).chmod(0o600)
+        write_private_file(store / "secret", "s" * 40)
+        write_private_file(store / "keys", "app the-secret-of-app admin")
+        password = "p" * 20
+        write_private_file(store / "password", password)
         openssl("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=own",
                 "-keyout", store / "key.pem", "-out", store / "cert.pem",
                 "-addext", f"subjectAltName=IP:{store.host}")
@@ -220,27 +263,29 @@ class SafetyTest(ServerTest):
         store.await_banner(2)
         self.assertEqual(settings(store)["tls-cert"], ("cert.pem", "disk"))
 
-        def statuses():
-            """Returns the statuses for a stranger, for the current access key, and for the removed one."""
-            return [fetch("GET", store.url + "/photos/0", None, headers).status
-                    for headers in (None, basic("app:the-secret-of-app"), basic("former:" + "p" * 20))]
+        def assert_only_the_current_access_key_works():
+            url = store.url + "/photos/0"
+            self.expect(fetch("GET", url), 401)
+            self.expect(fetch("GET", url, None, basic("app:the-secret-of-app")), 200)
+            self.expect(fetch("GET", url, None, basic("former:" + password)), 403)
 
         # No `unset` changes who has access.
         restart_with_config(store, "", "a")
-        self.assertEqual(statuses(), [401, 200, 403])
+        assert_only_the_current_access_key_works()
         for name in ("credentials", "secret", "tls-cert", "tls"):
             self.assertIn("add --yes", store.run_larder("config", "unset", name, exit_status=1).stderr)
             self.assertIn("Done", unset(store, name).stdout)
-            self.assertEqual(statuses(), [401, 200, 403], name)
+            assert_only_the_current_access_key_works()
         # Only the harness's --listen is still remembered.
         self.assertEqual(set(store.record()["settings"]), {"listen"})
         self.assert_readable(store, stored)
 
     def test_unset_does_not_bring_back_a_replaced_secret(self):
         store = self.local_machine()
-        for name in "secret", "password":
-            (store / name).write_text(name * 8 + "\n")
-            (store / name).chmod(0o600)
+        write_private_file(store / "secret", "secret" * 8)
+        write_private_file(store / "password", "password" * 8)
+
+        # The store generates a cluster secret, which leaks. The operator replaces it, and deletes that line.
         restart_with_config(store, "root-user = root\nroot-password-file = password\n", "a", "b")
         shutil.copy(store / "a/security/secret", store / "leaked")
         restart_with_config(store, "secret = secret\n", "a", "b")
@@ -253,24 +298,23 @@ class SafetyTest(ServerTest):
         store.run_larder("ls", "--secret", present)
         self.assertEqual((store / "b/security-copy/secret").read_text(), present.read_text())
 
-        # So does an empty value in the file.
+        # So does an empty value in the file. The file "password" serves as a third cluster secret here.
         restart_with_config(store, "secret = password\n", "a", "b")
         restart_with_config(store, "secret =\n", "a", "b")
         self.assertIn("secret", store.run_larder("ls", "--secret", present, exit_status=1).stderr)
         store.run_larder("ls", "--secret", store / "password")
 
+    @unittest.skipIf(os.geteuid(), "only root can change a file's owner")
     def test_root_follows_no_link_of_another_user(self):
-        if os.geteuid():
-            self.skipTest("only root can change a file's owner")
         store = self.local_machine()
         store.start("a")
 
         # Root follows its own links to the store, but not a link of another user.
         (store / "inner").symlink_to(store / "a")
         (store / "outer").symlink_to("inner")
-        store.home = f"{store / 'outer'}/"
+        store.home = f"{store / 'outer'}/"  # run_larder() passes this path as --store.
         self.assertEqual(settings(store)["dir"], ("a", "command line"))
-        os.lchown(store / "inner", 12345, 12345)
+        os.lchown(store / "inner", uid=12345, gid=12345)
         self.assertIn("symbolic link", store.run_larder("config", "unset", "zone", exit_status=1).stderr)
 
         # The settings file itself may not be a link.
@@ -282,7 +326,8 @@ class SafetyTest(ServerTest):
 
 class SharedTest(FailoverTest):
     def test_unset_reaches_every_master(self):
-        first, second, _ = machines = self.start_cluster()
+        machines = self.start_cluster()  # Each of these three machines runs a master.
+        first, second, _ = machines
 
         def await_option(option, is_set):
             for machine in machines:

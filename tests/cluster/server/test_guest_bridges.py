@@ -17,7 +17,7 @@ class GuestBridges(NetworkTest):
             "addr del 10.9.0.1/24 dev eth0"], store.prefix)
         self.assertIn("https://172.17.0.1:3000", store.start(*COMMAND))
 
-    def assert_reachable(self, store):
+    def assert_serves_at_the_address_of_eth0(self, store):
         self.assertEqual(store.url, "https://10.9.0.1:3000")
         wait_for("the volume has moved", lambda: store.volumes()[0]["address"] == "10.9.0.1:3001",
                  every=0.1, ignoring=OSError)
@@ -34,12 +34,12 @@ class GuestBridges(NetworkTest):
 
         ip(["addr add 10.9.0.1/24 dev eth0"], store.prefix)
         store.start(*COMMAND)
-        self.assert_reachable(store)
+        self.assert_serves_at_the_address_of_eth0(store)
 
-    def test_a_store_that_was_created_there_leaves_it_while_it_runs(self):
+    def test_a_store_that_was_created_on_the_bridge_leaves_it_while_it_runs(self):
         store = self.host()
         self.start_before_the_network(store)
 
         ip(["addr add 10.9.0.1/24 dev eth0"], store.prefix)
-        store.await_banner(2)  # The server restarts automatically, and prints its banner again.
-        self.assert_reachable(store)
+        store.await_banner(count=2)  # The server restarts automatically, and prints its banner again.
+        self.assert_serves_at_the_address_of_eth0(store)

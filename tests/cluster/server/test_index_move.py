@@ -9,11 +9,12 @@ import shutil
 from supervised import ServerTest, objects
 
 # The store continues on the disk "b" without the disk "a", which has the index.
-FORGET = ["b", "--forget", "a", "--replicas", "1"]
+FORGET_A = ["b", "--forget", "a", "--replicas", "1"]
 
 
 class IndexMove(ServerTest):
     def setUp(self):
+        """Leaves a stopped store on "a" and "b", with the objects `stored` and the index `first_index`."""
         super().setUp()
         self.store = self.local_machine()
         self.store.env = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=a-long-password"]
@@ -28,7 +29,7 @@ class IndexMove(ServerTest):
         return json.loads(response.body)["lineage"][0]["index"]
 
     def test_the_old_disk_can_be_erased(self):
-        self.store.run(*FORGET, "--setup-only")
+        self.store.run(*FORGET_A, "--setup-only")
         shutil.rmtree(self.store / "a")
 
         self.store.start("b")
@@ -38,7 +39,7 @@ class IndexMove(ServerTest):
     def test_a_failed_copy_leaves_the_store_as_it_was(self):
         # This file is in the way of the directory in which the copy is built.
         (self.store / "b/index.checkpoint-new").touch()
-        self.assertIn("cannot move the index", self.store.run(*FORGET, status=1))
+        self.assertIn("cannot move the index", self.store.run(*FORGET_A, status=1))
 
         self.store.start("a", "b")
         self.assertEqual(self.index_id(), self.first_index)
@@ -49,7 +50,7 @@ class IndexMove(ServerTest):
         shutil.copytree(self.store / "a/index", self.store / "b/index")
         (self.store / "a/index/CURRENT").write_text("corrupt")
 
-        self.store.run(*FORGET, "--allow-loss", "--setup-only")
+        self.store.run(*FORGET_A, "--allow-loss", "--setup-only")
         self.assertFalse((self.store / "b/index").exists())
         self.assertTrue((self.store / "b/index.old/CURRENT").exists())
 
@@ -58,7 +59,7 @@ class IndexMove(ServerTest):
         shutil.rmtree(self.store / "a")
         # This file is in the way of the rebuild's scratch database.
         (self.store / "b/index.rebuild-scan").touch()
-        self.assertIn("could not be rebuilt", self.store.run(*FORGET, "--allow-loss", status=1))
+        self.assertIn("could not be rebuilt", self.store.run(*FORGET_A, "--allow-loss", status=1))
 
         # The next start rebuilds the index, instead of using the leftover one on disk "b".
         (self.store / "b/index.rebuild-scan").unlink()
@@ -69,5 +70,5 @@ class IndexMove(ServerTest):
     def test_a_corrupt_index_is_rebuilt(self):
         (self.store / "a/index/CURRENT").write_text("corrupt")
 
-        self.assertIn("rebuilt instead", self.store.start(*FORGET, "--allow-loss"))
+        self.assertIn("rebuilt instead", self.store.start(*FORGET_A, "--allow-loss"))
         self.assert_readable(self.store, self.stored)

@@ -15,6 +15,7 @@ from supervised import ServerTest, objects, snapshot, wipe
 
 class NewIndex(ServerTest):
     def setUp(self):
+        """Leaves a stopped store on "a" and "b" with the objects `stored`, and an outdated `backup`."""
         super().setUp()
         self.store = self.local_machine()
         self.store.env = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=a-long-password"]
@@ -36,6 +37,7 @@ class NewIndex(ServerTest):
         run_larder(*shlex.split(command), *more)
 
     def assert_recovered(self):
+        """Checks that the changes after the backup have survived, and that the store accepts writes."""
         self.assert_readable(self.store, self.stored)
         self.expect(self.store.request("GET", "/photos/0"), 404)
         self.fill(self.store, objects(1, "/new/"))
@@ -64,9 +66,10 @@ class NewIndex(ServerTest):
 
     def test_the_advice_for_a_missing_index_works(self):
         shutil.rmtree(self.store / "a/index")
-        self.run_advised_rebuild(self.store.run("a", "b", status=1))
-        # The command only plans the rebuild, which the next start carries out. A second command sees the
-        # plan.
+        refusal = self.store.run("a", "b", status=1)
+        self.run_advised_rebuild(refusal)
+
+        # The command only plans the rebuild, which the next start carries out. A second one sees the plan.
         self.assert_changes_nothing("rebuild", says="already been given up")
 
         self.store.start("a", "b")
@@ -74,8 +77,8 @@ class NewIndex(ServerTest):
 
     def test_a_restore_takes_the_place_of_a_planned_rebuild(self):
         self.store.run_larder("rebuild", "--yes")
-        output = self.store.run_larder("restore", "-", data=self.backup.read_bytes()).output
-        self.assertIn("The index in standard input has", output)
+        restore = self.store.run_larder("restore", "-", data=self.backup.read_bytes())
+        self.assertIn("The index in standard input has", restore.stdout)
 
         self.assertNotIn("Rebuilding", self.store.start("a", "b"))
         self.assertIn("keys written after the backup", self.store.run_larder("verify", "--repair").stdout)
@@ -104,15 +107,17 @@ class NewIndex(ServerTest):
         self.assertIn("Stop it", self.store.run_larder("restore", "--yes", self.backup, exit_status=1).stderr)
         self.assertEqual(self.old_indexes(), [])
 
-    def test_a_lost_disk_must_be_given_up(self):
-        # --forget refuses a working or unknown disk, and --volumes is only for an index that --db names.
+    def test_a_working_or_unknown_disk_cannot_be_forgotten(self):
         self.assert_changes_nothing("rebuild", "--yes", "--forget", self.store / "b", says="still works",
                                     exit_status=1)
         self.assert_changes_nothing("rebuild", "--yes", "--forget", "store9", says="no such disk",
                                     exit_status=1)
+
+    def test_a_list_of_volumes_is_only_for_an_index_that_db_names(self):
         self.assert_changes_nothing("rebuild", "--yes", "--volumes", "store9:3001",
                                     says="--db DIR is required", exit_status=2)
 
+    def test_a_lost_disk_must_be_given_up(self):
         # Once a disk is lost, only a rebuild with --forget and --allow-loss goes ahead.
         wipe(self.store / "b")
         self.assert_changes_nothing("restore", "--yes", self.backup, says="needs all disks", exit_status=1)

@@ -10,8 +10,9 @@ from supervised import objects, wipe
 
 
 class AddressesTest(NetworkTest):
-    def test_ipv6(self):
-        first, second = self.host(ipv6=True), self.host(ipv6=True)
+    def test_a_machine_joins_over_ipv6(self):
+        first = self.host(ipv6=True)
+        second = self.host(ipv6=True)
         first.start("a", "--listen", "::")
         self.assertEqual(first.url, "https://[fd00::1]:3000")
         first.run_larder("put", "greeting", data=b"hello")
@@ -19,19 +20,19 @@ class AddressesTest(NetworkTest):
         self.copy_token(first, second)
         self.assertIn("has joined the store, with 2 disks", second.start("--token", "token", "a"))
         self.await_replicas(second, "a", ["/greeting"])
-        self.assertEqual(second.run_larder("get", "greeting").output, "hello")
+        self.assertEqual(second.run_larder("get", "greeting").stdout, "hello")
 
-    def test_both_machines_get_new_addresses(self):
-        first, second = self.host("one"), self.host("two")
+    def test_the_objects_survive_new_addresses_of_both_machines(self):
+        first = self.host("one")
+        second = self.host("two")
         first.start("a", "--listen", "0.0.0.0")
         self.copy_token(first, second)
         second.start("--token", "token", "a")
         stored = self.fill(first, objects(5))
 
-        # Appending a 0 turns 10.9.0.1 into 10.9.0.10, and 10.9.0.2 into 10.9.0.20.
-        for machine in (first, second):
+        for machine, new_address in ((first, "10.9.0.10"), (second, "10.9.0.20")):
             machine.stop()
-            ip([f"addr del {machine.host}/24 dev eth0", f"addr add {machine.host}0/24 dev eth0"],
+            ip([f"addr del {machine.host}/24 dev eth0", f"addr add {new_address}/24 dev eth0"],
                machine.prefix)
 
         # With a new token, the volumes keep their objects at the new addresses.
@@ -44,9 +45,10 @@ class AddressesTest(NetworkTest):
                          ["10.9.0.10:3001", "10.9.0.20:3001"])
         self.assert_readable(first, stored)
 
-    def test_disks_of_a_joined_machine(self):
+    def test_a_joined_machine_replaces_and_forgets_disks_without_its_token(self):
         """The disk with the token is replaced, and then another one is given up."""
-        first, second = self.host("one"), self.host("two")
+        first = self.host("one")
+        second = self.host("two")
         first.start("a", "--listen", "0.0.0.0")
         self.copy_token(first, second)
         second.start("--token", "token", "a", "b", "c")
@@ -65,10 +67,12 @@ class AddressesTest(NetworkTest):
         self.assertIn("has joined the store, with 4 disks", second.start("b", "c", "--replace", "a"))
         first.run_larder("repair", "--wait")
         self.assertIn("has joined the store, with 3 disks", second.restart("a", "b", "--forget", "c"))
-        self.await_replicas(second, "ab", stored)
+        self.await_replicas(second, ["a", "b"], stored)
 
-    def test_own_certificates(self):
-        first, second, authority = self.host(), self.host(), Authority()
+    def test_with_your_own_ca_a_new_machine_needs_its_own_certificate(self):
+        first = self.host()
+        second = self.host()
+        authority = Authority()
         first.start("a", "--listen", "0.0.0.0", *authority.options(names="IP:" + first.host))
         stored = self.fill(first, objects(2))
 

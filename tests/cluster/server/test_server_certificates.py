@@ -1,11 +1,11 @@
 """The certificates of `larder server` fit the S3 domain, and a clock that has been corrected.
 
-The store creates its own CA in a/security. A "dated" CA is valid only for 30 years from its creation, as in
-earlier releases, so it is invalid if the clock was wrong at that time. The store then signs it again with the
-same key.
+The store creates its own CA in a/security, where "a" is its disk. A "dated" CA is valid only for 30 years
+from its creation, as in earlier releases, so it is invalid if the clock was wrong at that time. The store
+then signs it again with the same key.
 
-Only programs that get the variables in `wrong_clock` see `clock`. unset() sets it to 1970, and shift(0)
-corrects it. The "barrier" is the wait for a settled store at the end of start(), which racing() skips.
+Only programs that get the variables in `fake_clock_env` see `clock`. unset() sets it to 1970, and shift(0)
+corrects it. Usually, start() ends by waiting for a settled store, and racing() skips that wait.
 """
 import socket
 import ssl
@@ -18,7 +18,10 @@ from supervised import ServerTest, objects
 from timing import racing
 from waiting import wait_for
 
-S3_OFFSET, CONSOLE_OFFSET = 10, 11  # local_machine() puts these ports this far above the master's.
+# With local_machine(), these ports are this far above the master's.
+VOLUME_OFFSET = 1
+S3_OFFSET = 10
+CONSOLE_OFFSET = 11
 
 
 class CertificateTest(ServerTest):
@@ -26,7 +29,7 @@ class CertificateTest(ServerTest):
         self.store = self.local_machine()
         self.security = self.store / "a/security"
         self.clock = Clock(str(self.store.root / "clock"))
-        self.wrong_clock = [f"{name}={value}" for name, value in self.clock.environment().items()]
+        self.fake_clock_env = [f"{name}={value}" for name, value in self.clock.environment().items()]
 
     def verify_certificate(self, port, ca, name=None):
         """Returns True, or raises SSLError if the port's certificate is not valid for the CA and name."""
@@ -36,21 +39,21 @@ class CertificateTest(ServerTest):
         with context.wrap_socket(connection, server_hostname=name or self.store.host):
             return True
 
-    def set_up_store(self):
+    def set_up_at_fake_time(self):
         """Runs --setup-only at the time that `clock` shows."""
-        self.store.launch("a", "--tls", "--setup-only", env=self.wrong_clock)
-        self.store.await_exit(0)
+        self.store.launch("a", "--tls", "--setup-only", env=self.fake_clock_env)
+        self.store.await_exit(status=0)
 
     def install_dated_ca(self):
         """Replaces the CA with one like those of earlier releases, which lasted 30 years."""
-        run_command("env", *self.wrong_clock, "openssl", "req", "-x509", *NEW_KEY, "-days", "10950",
+        run_command("env", *self.fake_clock_env, "openssl", "req", "-x509", *NEW_KEY, "-days", 30 * 365,
                     "-subj", "/CN=larder CA 01234567", "-addext", "keyUsage=critical,keyCertSign",
                     "-keyout", self.security / "ca-key.pem", "-out", self.security / "ca.pem")
 
     def test_a_new_ca_is_valid_whenever_it_was_created(self):
         self.clock.shift(YEAR)
-        with racing():  # The barrier does not share the store's wrong clock.
-            self.store.start("a", "--tls", env=self.wrong_clock)
+        with racing():  # The test's own requests do not share the store's wrong clock.
+            self.store.start("a", "--tls", env=self.fake_clock_env)
         ca = (self.security / "ca.pem").read_text()
 
         # The CA is still valid when the store restarts with the right time.
@@ -59,48 +62,58 @@ class CertificateTest(ServerTest):
         self.assert_readable(self.store, stored)
         self.verify_certificate(self.store.port, ca)
 
-    def test_a_dated_ca_is_signed_again(self):
-        self.set_up_store()
+    def assert_dated_ca_is_signed_again_with_its_key(self):
+        """Installs a dated CA at the time that `clock` shows, and then starts with the real time."""
+        self.install_dated_ca()
+        self.set_up_at_fake_time()
+        key = (self.security / "ca-key.pem").read_text()
 
-        # The CA was created when the clock was unset, or a year ahead. It keeps its key.
-        for make_wrong in self.clock.unset, lambda: self.clock.shift(YEAR):
-            make_wrong()
-            self.install_dated_ca()
-            self.set_up_store()
-            key = (self.security / "ca-key.pem").read_text()
-            self.assertIn("signed again", self.store.run("a", "--setup-only"))
-            openssl("verify", "-CAfile", self.security / "ca.pem", self.security / "server.pem")
-            self.assertEqual((self.security / "ca-key.pem").read_text(), key)
+        output = self.store.run("a", "--setup-only")
+
+        self.assertIn("signed again", output)
+        openssl("verify", "-CAfile", self.security / "ca.pem", self.security / "server.pem")
+        self.assertEqual((self.security / "ca-key.pem").read_text(), key)
+
+    def test_a_dated_ca_from_1970_is_signed_again(self):
+        self.set_up_at_fake_time()
+        self.clock.unset()
+        self.assert_dated_ca_is_signed_again_with_its_key()
+
+    def test_a_dated_ca_from_next_year_is_signed_again(self):
+        self.set_up_at_fake_time()
+        self.clock.shift(YEAR)
+        self.assert_dated_ca_is_signed_again_with_its_key()
 
     def test_clients_keep_their_copy_of_a_good_ca(self):
-        self.set_up_store()
+        self.set_up_at_fake_time()
         self.install_dated_ca()
         copy = self.store / "copy.pem"
         copy.write_text((self.security / "ca.pem").read_text())
 
         # A valid CA is left alone.
-        self.set_up_store()
+        self.set_up_at_fake_time()
         self.assertEqual((self.security / "ca.pem").read_text(), copy.read_text())
 
         # The copy still works after a start with an unset clock.
-        for change in self.clock.unset, lambda: self.clock.shift(0):
-            change()
-            self.set_up_store()
+        self.clock.unset()
+        self.set_up_at_fake_time()
+        self.clock.shift(0)
+        self.set_up_at_fake_time()
         openssl("verify", "-CAfile", copy, self.security / "server.pem")
 
-    def test_the_clock_is_corrected_while_the_store_runs(self):
+    def test_a_running_store_renews_its_certificates_when_the_clock_is_corrected(self):
         store = self.store
         self.clock.unset()
-        self.set_up_store()
+        self.set_up_at_fake_time()
         self.install_dated_ca()
-        with racing():  # The barrier would reject the CA, which is not valid now.
-            store.start("a", env=self.wrong_clock)
+        with racing():  # The test's own requests would reject the CA, which is not valid now.
+            store.start("a", env=self.fake_clock_env)
 
         # After the correction, every port gets a valid certificate without a restart.
         self.clock.shift(0)
         store.await_output("signed again")
         ca = (self.security / "ca.pem").read_text()
-        for port in store.port, store.port + 1, store.port + CONSOLE_OFFSET:  # master, volume, console
+        for port in store.port, store.port + VOLUME_OFFSET, store.port + CONSOLE_OFFSET:
             wait_for(f"port {port} has a valid certificate",
                      lambda port=port: self.verify_certificate(port, ca), every=0.1, ignoring=OSError)
 
@@ -112,14 +125,15 @@ class CertificateTest(ServerTest):
         wait_for("the console reaches the master", lambda: fetch("GET", console).status == 200,
                  every=0.1, ignoring=OSError)
 
-    def test_a_token_with_a_dated_ca(self):
-        store, other = self.store, self.local_machine()
+    def test_a_machine_joins_with_a_token_that_has_the_dated_ca(self):
+        store = self.store
+        other = self.local_machine()
         (store / "secret").write_text("a cluster secret that is long enough\n")
         store.options += ["--secret", "secret", "--replicas", "1"]
         self.clock.unset()
-        self.set_up_store()
+        self.set_up_at_fake_time()
         self.install_dated_ca()
-        self.set_up_store()  # This writes the dated CA into the token.
+        self.set_up_at_fake_time()  # This writes the dated CA into the token.
         (other / "token").write_text((self.security / "token").read_text())
 
         # The machine joins, although the store has signed its CA again since the token was written.
@@ -128,9 +142,9 @@ class CertificateTest(ServerTest):
         wait_for("both disks are up", lambda: [volume["state"] for volume in store.volumes()] == ["up"] * 2,
                  every=0.1, ignoring=OSError)
 
-    def test_the_s3_domain(self):
+    def test_the_certificate_covers_the_s3_domain(self):
         store = self.store
-        self.set_up_store()
+        self.set_up_at_fake_time()
         # The certificate covers the domain and its buckets, however untidily the setting is written.
         (store / "master.conf").write_text("S3_Domain = '*.S3.example.' # for buckets\n")
         store.start("a", "--master-config", "master.conf")

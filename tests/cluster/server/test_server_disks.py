@@ -1,9 +1,9 @@
 """`larder server`: adding, moving and removing disks, and the directories that it refuses.
 
-Arguments such as "a" and "b" are the directories of disks, and `store / "a"` is such a directory's path. A
-string such as "abc" stands for three disks. The first disk of a new store gets the index. holds() returns
-those of the keys of which a disk has a replica. record() reads members.json, in which a machine remembers its
-store, disks and volumes.
+Arguments such as "a" and "b" are the directories of disks, and `store / "a"` is such a directory's path. The
+first disk of a new store gets the index. start() and restart() return the output of the start. holds()
+returns those of the keys of which a disk has a replica. record() reads members.json, in which a machine
+remembers its store, disks and volumes.
 """
 import os
 import pathlib
@@ -18,17 +18,21 @@ from supervised import Endpoint, ServerTest, objects, wipe
 from timing import has_speed_limit, real_timeouts, speed_limit
 from waiting import wait_for
 
+DISKS = ["a", "b", "c"]
+GIB_PER_TIB = 1024
+
 
 class DisksTest(ServerTest):
-    def test_growing_and_shrinking(self):
+    def test_the_replicas_follow_as_disks_are_added_and_given_up(self):
         store = self.local_machine()
         store.start("a")
         stored = self.fill(store, objects(40))
 
         # Each new disk adds a replica, up to three.
-        for disks in ("ab", "abc"):
-            self.assertIn(f"{len(disks)} disks and {len(disks)} replicas", store.restart(*disks))
-            self.await_replicas(store, disks, stored)
+        self.assertIn("2 disks and 2 replicas", store.restart("a", "b"))
+        self.await_replicas(store, ["a", "b"], stored)
+        self.assertIn("3 disks and 3 replicas", store.restart("a", "b", "c"))
+        self.await_replicas(store, ["a", "b", "c"], stored)
 
         # A fourth disk gets its share of the objects only when the store is rebalanced.
         self.assertIn("4 disks and 3 replicas", store.restart("d", "c", "b", "a", "--no-rebalance"))
@@ -40,11 +44,13 @@ class DisksTest(ServerTest):
         self.assertGreater(len(store.holds("d", stored)), 15)  # Its share is about 30 of the 40.
         self.assert_readable(store, stored)
 
-        # Disks are given up, with and without a drain. The number of replicas falls only on request.
-        name = store.record()["disks"][1]["name"]  # This is the volume of "b".
-        store.run_larder("drain", "--wait", name)
+        # "b" is given up after a drain.
+        volume_of_b = store.record()["disks"][1]["name"]
+        store.run_larder("drain", "--wait", volume_of_b)
         self.assertIn("3 disks and 3 replicas", store.restart("a", "c", "d", "--forget", "b"))
-        self.await_replicas(store, "acd", stored)
+        self.await_replicas(store, ["a", "c", "d"], stored)
+
+        # "d" is given up without a drain. The number of replicas falls only on request.
         self.assertIn("2 disks and 3 replicas", store.restart("a", "c", "--forget", "d"))
         self.assertIn("one more directory for 'larder server'",
                       store.run_larder("status", exit_status=ANY).stdout)
@@ -52,25 +58,32 @@ class DisksTest(ServerTest):
         self.assertIn("2 disks and 2 replicas", store.restart("a", "c", "--replicas", "2"))
         self.fill(store, objects(2, "/later/"))
 
-    def test_reading_objects_without_larder(self):
+    def test_the_script_in_the_manual_finds_the_current_file_of_every_key(self):
         store = self.local_machine()
         store.start("a")
-        # The second key has a slash in base64, and the third is too long for one file name.
-        stored = {"/photo": b"old", "/a/ab?cd": b"slash", "/" + "long" * 100: b"long"}
-        for key, data in [*stored.items(), ("/photo", b"new")]:
+
+        def put(key, data):
             (store / "input").write_bytes(data)
             store.run_larder("put", "--raw", key, store / "input")
-            stored[key] = data
+
+        long_key = "/" + "long" * 100  # It is too long for one file name.
+        put("/photo", b"old")
+        put("/a/ab?cd", b"slash")  # The base64 of this key has a slash.
+        put(long_key, b"long")
+        put("/photo", b"new")
         store.stop()
 
-        # The manual's script finds the current file of every key.
         page = pathlib.Path(ROOT, "tools/manual/internals/larder-by-hand.7.md").read_text()
-        script = page.split("## Read objects without larder")[1].split("```sh")[1].split("```")[0]
+        section = page.split("## Read objects without larder")[1]
+        script = section.split("```sh")[1].split("```")[0]
         output = run_command("sh", "-c", script.replace("DIR", "a"), cwd=store.top).stdout
-        files = sorted(line.split() for line in output.splitlines())
-        self.assertEqual({key: (store / "a/volume" / path).read_bytes() for path, key in files}, stored)
 
-    def test_other_paths_and_running_without_a_disk(self):
+        found = {}
+        for path, key in sorted(line.split() for line in output.splitlines()):
+            found[key] = (store / "a/volume" / path).read_bytes()
+        self.assertEqual(found, {"/photo": b"new", "/a/ab?cd": b"slash", long_key: b"long"})
+
+    def test_renamed_disks_are_recognized_and_one_can_be_left_out(self):
         store = self.local_machine()
         store.start("a", "b", "c")
         stored = self.fill(store, objects(10))
@@ -80,7 +93,7 @@ class DisksTest(ServerTest):
         (store / "a").rename(store / "moved")
         (store / "b").rename(store / "a")
         self.assertIn("3 disks and 3 replicas", store.start("c/", "./a", "moved"))
-        self.assertEqual(store.home, store / "moved")
+        self.assertEqual(store.home, store / "moved")  # The banner advises this directory for --store.
         self.assert_readable(store, stored)
 
         # A disk that was left out catches up when it returns.
@@ -89,17 +102,17 @@ class DisksTest(ServerTest):
         stored |= self.fill(store, objects(5, "/later/"))
         self.assert_readable(store, stored)
         store.restart("a", "c", "moved")
-        self.await_replicas(store, "c", stored)
+        self.await_replicas(store, ["c"], stored)
 
     @real_timeouts
     @has_speed_limit
-    def test_disks_that_fail_while_the_store_runs(self):
+    def test_the_status_explains_disks_that_fail_while_the_store_runs(self):
         store = self.local_machine()
         store.start("a", "b", "c")
         self.fill(store, objects(1))
 
         # The status does not wait long for volume servers that hang.
-        frozen = [store.parts()[disk] for disk in "bc"]
+        frozen = [store.parts()["b"], store.parts()["c"]]  # These are process IDs.
         try:
             for pid in frozen:
                 os.kill(pid, signal.SIGSTOP)
@@ -130,69 +143,88 @@ class DisksTest(ServerTest):
         self.assertRegex(store.run_larder("put", "/k", "-", data=b"x", exit_status=1).stderr,
                          r"with 50[03] .* is missing.*larder-recovery\(7\)")
 
-    def test_a_key_creates_its_own_bucket(self):
+    def test_an_access_key_creates_its_own_bucket(self):
         store = self.local_machine()
         store.start("a")
         store.run_larder("key", "add", "root", "--permissions", "admin")
-        text = store.run_larder("key", "add", "shop", "--bucket", "invoices").output
-        self.assertRegex(text, "creates no bucket.*aws s3 mb")
-        shop = Endpoint(store.settings["s3"], ("shop", text.split("Secret key:")[1].split()[0]))
+
+        output = store.run_larder("key", "add", "shop", "--bucket", "invoices").stdout
+        self.assertRegex(output, "creates no bucket.*aws s3 mb")
+
+        secret_key = output.split("Secret key:")[1].split()[0]
+        shop = Endpoint(store.settings["s3"], ("shop", secret_key))
         wait_for("the key is in force",
                  lambda: shop.get("/other").status == 403 and shop.put("/invoices").status == 200,
                  every=0.1, ignoring=OSError)
         self.expect(shop.get("/invoices"), 200)
 
-    def test_refused_directories(self):
+    def stopped_store(self):
+        """Returns a stopped store with the disks in DISKS."""
         store = self.local_machine()
-        self.assertIn("directories are ready", store.run("foreign", "--setup-only"))
-        store.start("a", "b", "c")
+        store.start(*DISKS)
         store.stop()
+        return store
 
+    def test_a_wrong_list_of_directories_is_refused(self):
+        store = self.stopped_store()
+        self.assertIn("directories are ready", store.run("foreign", "--setup-only"))
         shutil.copytree(store / "b", store / "copy")
         (store / "used").mkdir()
         (store / "used/letter").write_text("not an object")
-        # The first three rows leave out a disk of the store. "foreign" is the disk of another store.
-        for args, message in (("a b", "is not among the directories"),
-                              ("b c", "is not among the directories"),
-                              ("a b new", "is not among the directories"),
-                              ("a b c foreign", "different stores"), ("a b c used", "is not empty"),
-                              ("a b c copy", "copies of one disk"), ("a b c a/inner", "inside the other"),
-                              ("a b c --without a", "holds the index"),
-                              ("a b c --forget c", "still listed"),
-                              ("a b c --replace new", "no disk of this machine is missing"),
-                              ("--replace new", "nothing to refill them from"),
-                              ("a b c e{1...4}", "no quotes: e{1..4}"),
-                              ("a b c/volume", "separately started")):
-            with self.subTest(args):
-                self.assert_refused(store, args.split(), message)
 
-        # The index is missing.
+        cases = {
+            "a disk is left out": ("a b", "is not among the directories"),
+            "the disk with the index is left out": ("b c", "is not among the directories"),
+            "a new directory stands in for a disk": ("a b new", "is not among the directories"),
+            "a disk of another store": ("a b c foreign", "different stores"),
+            "a directory with other files": ("a b c used", "is not empty"),
+            "a copy of a disk": ("a b c copy", "copies of one disk"),
+            "a directory inside a disk": ("a b c a/inner", "inside the other"),
+            "running without the index": ("a b c --without a", "holds the index"),
+            "forgetting a listed disk": ("a b c --forget c", "still listed"),
+            "a needless replacement": ("a b c --replace new", "no disk of this machine is missing"),
+            "only a replacement": ("--replace new", "nothing to refill them from"),
+            "a range in MinIO's syntax": ("a b c e{1...4}", "no quotes: e{1..4}"),
+            "the directory of a volume": ("a b c/volume", "separately started"),
+        }
+        for case, (arguments, message) in cases.items():
+            with self.subTest(case):
+                self.assert_refused(store, arguments.split(), message)
+
+    def test_a_missing_index_is_refused(self):
+        store = self.stopped_store()
         (store / "a/index").rename(store / "index")
-        self.assert_refused(store, "abc", "a/index is missing")
-        (store / "index").rename(store / "a/index")
+        self.assert_refused(store, DISKS, "a/index is missing")
 
-        # A disk's record is truncated, or comes from a newer release.
-        record = (store / "b/members.json").read_text()
-        for text, message in ((record[:50], "corrupt"),
-                              (record.replace('"format":1', '"format":4'), "newer")):
-            (store / "b/members.json").write_text(text)
-            self.assert_refused(store, "abc", message)
+    def test_a_truncated_or_newer_record_is_refused(self):
+        store = self.stopped_store()
+        path = store / "b/members.json"
+        record = path.read_text()
 
-        # A disk is empty, and then missing.
+        path.write_text(record[:50])
+        self.assert_refused(store, DISKS, "corrupt")
+
+        path.write_text(record.replace('"format":1', '"format":4'))
+        self.assert_refused(store, DISKS, "newer")
+
+    def test_a_lost_disk_must_be_replaced_and_cannot_return_afterwards(self):
+        store = self.stopped_store()
+        shutil.copytree(store / "b", store / "copy")
+
         wipe(store / "b")
-        self.assert_refused(store, ["a", "b", "c", "--setup-only"], "but it is empty")
+        self.assert_refused(store, [*DISKS, "--setup-only"], "but it is empty")
         (store / "b").rmdir()
-        self.assert_refused(store, ["a", "b", "c", "--setup-only"], "but it does not exist")
+        self.assert_refused(store, [*DISKS, "--setup-only"], "but it does not exist")
 
-        # A copy of a replaced disk does not return.
         store.run("a", "c", "--replace", "b", "--setup-only")
-        self.assert_refused(store, ["a", "b", "c", "copy"], "has been replaced or forgotten")
-        self.assertIn("only after you have run 'larder recover DIR'",
-                      " ".join(store.output().split()))
+        self.assert_refused(store, [*DISKS, "copy"], "has been replaced or forgotten")
+        unwrapped_output = " ".join(store.output().split())
+        self.assertIn("only after you have run 'larder recover DIR'", unwrapped_output)
 
 
 class FileSystemsTest(NetworkTest):
     def machine_with_disks(self, **sizes):
+        """Returns a machine at 10.9.0.1, on which each named directory is a file system of that size."""
         store = self.host()
         for name, size in sizes.items():
             (store / name).mkdir()
@@ -205,11 +237,11 @@ class FileSystemsTest(NetworkTest):
 
         # A weight is a size in TiB. The two directories on "c" share that disk's 4 GiB. The volumes have
         # the ports from 3001 on, in the order of their directories.
-        weights = {volume["address"]: volume["weight"] for volume in store.volumes()}
-        self.assertEqual([round(weights[f"10.9.0.1:{port}"] * 1024) for port in range(3001, 3005)],
-                         [1, 2, 2, 2])
+        gibibytes = {volume["address"]: round(volume["weight"] * GIB_PER_TIB) for volume in store.volumes()}
+        self.assertEqual(gibibytes,
+                         {"10.9.0.1:3001": 1, "10.9.0.1:3002": 2, "10.9.0.1:3003": 2, "10.9.0.1:3004": 2})
 
-    def test_a_full_and_a_read_only_disk(self):
+    def test_the_store_starts_despite_a_full_or_read_only_disk_without_the_index(self):
         store = self.machine_with_disks(a="256m", b="256m", c="256m")
         args = ["a", "b", "c", "--listen", "0.0.0.0"]
         store.start(*args)
@@ -217,7 +249,8 @@ class FileSystemsTest(NetworkTest):
         store.stop()
 
         # A full disk prevents the start only if it has the index.
-        for disk in "ab":
+        for disk in ("a", "b"):
+            # cat must fail, because it writes until the disk is full.
             self.inside(store, "sh", "-c", '! cat /dev/zero > "$0"', store / disk / "filler")
         self.assertIn("index has no space left", store.run(*args, status=1))
         self.inside(store, "rm", store / "a/filler")
@@ -234,4 +267,4 @@ class FileSystemsTest(NetworkTest):
         self.assert_readable(store, stored)
         self.inside(store, "mount", "-o", "remount,rw", store / "c")
         # Only the first of the two banners lists the disk as missing.
-        self.assertEqual(store.await_banner(2).count("MISSING"), 1)
+        self.assertEqual(store.await_banner(count=2).count("MISSING"), 1)

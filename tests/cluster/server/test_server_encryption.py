@@ -10,12 +10,13 @@ from s3_stores import DEFAULT_ENCRYPTION
 from supervised import ServerTest, objects, wipe
 from waiting import wait_for
 
-DEMAND = "MINIO_KMS_AUTO_ENCRYPTION=on"  # With this variable, MinIO encrypts every object.
+AUTO_ENCRYPTION = "MINIO_KMS_AUTO_ENCRYPTION=on"  # With this variable, MinIO encrypts every object.
 DECLARED = "LARDER_ENCRYPTED_DISKS=on"  # With this one, the operator says that the disks are encrypted.
 REFUSAL = "because a bucket has default encryption"
 
 
 def encrypt_bucket(machine):
+    """Gives the bucket "photos" default encryption, and waits until the machine has recorded that."""
     wait_for("the bucket has default encryption",
              lambda: machine.s3().put("/photos", DEFAULT_ENCRYPTION, encryption="").status == 200,
              every=0.1, ignoring=OSError)
@@ -24,23 +25,23 @@ def encrypt_bucket(machine):
 
 
 def await_warning(machine, text):
-    wait_for("the status warns", lambda: text in machine.run_larder("status", exit_status=ANY).output,
+    wait_for("the status warns", lambda: text in machine.run_larder("status", exit_status=ANY).stdout,
              every=0.1)
 
 
 class OneMachine(ServerTest):
     def test_minios_variable_stops_only_a_new_store(self):
         store = self.local_machine()
-        store.env = [DEMAND]
+        store.env = [AUTO_ENCRYPTION]
         self.assert_refused(store, ["a"], "or remove MINIO_KMS_AUTO_ENCRYPTION", status=2)
         self.assertIn(DECLARED, store.output())
 
         # With the declaration, the store is created without a warning.
         self.assertNotIn("MINIO_KMS", store.start("a", env=[DECLARED]))
         self.assertRegex(store.run_larder("config").stdout, "encrypted-disks.* on .*LARDER_ENCRYPTED_DISKS")
-        status = store.run_larder("status").output
-        self.assertIn("\nencryption           every volume has declared --encrypted-disks\n", status)
-        self.assertNotIn("MINIO_KMS", status)
+        status = store.run_larder("status")
+        self.assertIn("\nencryption           every volume has declared --encrypted-disks\n", status.stdout)
+        self.assertNotIn("MINIO_KMS", status.output)
 
         # Without it, the existing store starts, but warns, and does not claim to encrypt.
         self.assertIn("warning: MINIO_KMS_AUTO_ENCRYPTION", store.restart("a", "--buckets", "photos"))
@@ -75,7 +76,8 @@ class OneMachine(ServerTest):
 
 class Joining(NetworkTest):
     def test_only_default_encryption_stops_a_new_machine(self):
-        first, second = self.host(), self.host()
+        first = self.host()
+        second = self.host()
         first.start("a", "--listen", "0.0.0.0", "--encrypted-disks", "--buckets", "photos")
         encrypt_bucket(first)
         self.copy_token(first, second)
@@ -83,5 +85,6 @@ class Joining(NetworkTest):
 
         # Without default encryption, the machine joins with a warning, despite MinIO's variable.
         self.expect(first.s3().delete("/photos", encryption=""), 204)
-        self.assertIn("has joined the store", second.start("--token", "token", "a", env=[DEMAND]))
+        banner = second.start("--token", "token", "a", env=[AUTO_ENCRYPTION])
+        self.assertIn("has joined the store", banner)
         await_warning(first, "does NOT encrypt the objects on the volume " + second.host)

@@ -15,10 +15,12 @@ from timing import racing
 from waiting import wait_for
 
 VERSIONING = b"<VersioningConfiguration><Status>Enabled</Status></VersioningConfiguration>"
+ACCESS_KEYS_OBJECT = "/admin/s3/c/admin"
+HASH_FOLDERS = "[0-9a-f][0-9a-f]"  # A volume keeps its files in the folders that match this pattern.
 
 
 class GivingUpTest(ServerTest):
-    def assert_keeps_disks(self, machine, args, message):
+    def assert_refuses_loss(self, machine, args, message):
         """Checks that a start fails with and without --setup-only, and leaves the records as they are."""
         def records():
             return {path: path.read_bytes() for path in machine.top.glob("*/members.json")}
@@ -36,7 +38,7 @@ class GivingUpTest(ServerTest):
 
 
 class OneMachine(GivingUpTest):
-    def test_fragments(self):
+    def test_enough_fragments_of_each_object_must_remain(self):
         store = self.local_machine()
         store.env = ["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=a-long-password"]
         store.more["master"] = ["--erasure-above=64", "--erasure-pause=0"]
@@ -50,30 +52,34 @@ class OneMachine(GivingUpTest):
 
         # 4+2 does not survive the loss of three disks.
         store.stop()
-        self.assert_keeps_disks(store, ["a", "b", "c", "--forget", "d,e,f"], "would be lost")
+        self.assert_refuses_loss(store, ["a", "b", "c", "--forget", "d,e,f"], "would be lost")
 
         # Two disks may go, but a later command must not take a third.
         store.run("a", "b", "c", "d", "--forget", "e,f", "--setup-only")
         # The stored access keys are an object too, and the ports decide which three disks have it.
-        lost = 4 if any(store.holds(disk, ["/admin/s3/c/admin"]) for disk in "abc") else 5
-        self.assert_keeps_disks(store, ["a", "b", "c", "--forget", "d"], f"{lost} objects would be lost")
+        if any(store.holds(disk, [ACCESS_KEYS_OBJECT]) for disk in ("a", "b", "c")):
+            lost = len(stored)
+        else:
+            lost = len(stored) + 1
+        self.assert_refuses_loss(store, ["a", "b", "c", "--forget", "d"], f"{lost} objects would be lost")
         with racing():  # The fragments cannot be recreated.
             store.start("a", "b", "c", "d")
         self.assert_readable(store, stored)
 
-    def test_replicas(self):
+    def test_a_disk_with_the_only_replicas_must_be_drained_first(self):
         store = self.local_machine()
         store.start("a", "b", "--replicas", "1")
         stored = self.fill(store, objects(30))
-        counts = {disk: len(store.holds(disk, stored)) for disk in "ab"}
+        on_a = len(store.holds("a", stored))
+        on_b = len(store.holds("b", stored))
 
         # Each disk has the only replica of some objects.
         store.stop()
-        self.assert_keeps_disks(store, ["a", "--forget", "b"], f" {counts['b']} objects would be lost")
-        self.assert_keeps_disks(store, ["b", "--forget", "a"], f" {counts['a']} objects would be lost")
-        self.assert_keeps_disks(store, ["a", "--replace", "c"], f" {counts['b']} objects would be lost")
+        self.assert_refuses_loss(store, ["a", "--forget", "b"], f" {on_b} objects would be lost")
+        self.assert_refuses_loss(store, ["b", "--forget", "a"], f" {on_a} objects would be lost")
+        self.assert_refuses_loss(store, ["a", "--replace", "c"], f" {on_b} objects would be lost")
 
-        # After a drain, a disk may go.
+        # After a drain, a disk can be given up.
         store.start("a", "b")
         self.drain(store, "b")
         store.restart("a", "--forget", "b")
@@ -91,7 +97,7 @@ class OneMachine(GivingUpTest):
 
         # One disk loses its files, and the losses are acknowledged.
         store.stop()
-        for folder in (store / "b/volume").glob("[0-9a-f][0-9a-f]"):
+        for folder in (store / "b/volume").glob(HASH_FOLDERS):
             shutil.rmtree(folder)
         with racing():  # The objects cannot be repaired.
             store.start("a", "b")
@@ -106,6 +112,8 @@ class OneMachine(GivingUpTest):
     def test_only_replicas_that_are_there_count(self):
         store = self.local_machine()
         store.start("a", "b", "c")
+
+        # The store's only data are two versions of an object, which a delete marker hides.
         self.expect(store.s3().put("/versions"), 200)
         self.expect(store.s3().put("/versions", VERSIONING, versioning=""), 200)
         for body in (b"old", b"new"):
@@ -120,23 +128,23 @@ class OneMachine(GivingUpTest):
         (store / "old/.larder").rename(store / "a/volume/.larder")
 
         # Giving up a disk is refused unless another disk with the files is in use.
-        self.assert_keeps_disks(store, ["a", "--forget", "b,c"], "would be lost")
-        self.assert_keeps_disks(store, ["a", "--without", "b", "--forget", "c"], "would be lost")
+        self.assert_refuses_loss(store, ["a", "--forget", "b,c"], "would be lost")
+        self.assert_refuses_loss(store, ["a", "--without", "b", "--forget", "c"], "would be lost")
         store.run("a", "b", "--forget", "c", "--setup-only")
 
-    def test_without_an_index(self):
+    def test_without_an_index_no_working_disk_can_be_given_up(self):
         """The lost disk had the index, so nothing can tell which objects only "c" has."""
         store = self.local_machine()
         store.start("a", "b", "c", "--replicas", "1")
         self.fill(store, objects(30))
         store.stop()
         shutil.rmtree(store / "a")
-        self.assert_keeps_disks(store, ["b", "--forget", "a,c"], "no usable index")
+        self.assert_refuses_loss(store, ["b", "--forget", "a,c"], "no usable index")
         store.run("b", "c", "--forget", "a", "--setup-only")
 
 
 class SeveralMachines(GivingUpTest, FailoverTest):
-    def test_a_machine_without_a_master(self):
+    def test_a_machine_without_a_master_needs_the_count_of_another(self):
         first, second = self.new_hosts(2)
         self.found_store(first, "--replicas", "1")
         self.copy_token(first, second)
@@ -146,20 +154,20 @@ class SeveralMachines(GivingUpTest, FailoverTest):
 
         # The master's count of the objects makes the other machine refuse.
         second.stop()
-        self.assert_keeps_disks(second, ["a", "--forget", "b"], f" {count} objects would be lost")
+        self.assert_refuses_loss(second, ["a", "--forget", "b"], f" {count} objects would be lost")
 
         # After a drain, the disk can be given up, but only while a master can confirm that.
         second.start("a", "b")
         self.drain(second, "b")
         for machine in (second, first):
             machine.stop()
-        self.assert_keeps_disks(second, ["a", "--forget", "b"], "no master has counted them")
+        self.assert_refuses_loss(second, ["a", "--forget", "b"], "no master has counted them")
         with racing():  # The other machine is down.
             first.start("a")
         second.start("a", "--forget", "b")
         self.assert_readable(first, stored)
 
-    def start_volume(self, machine):
+    def start_without_master(self, machine):
         """Starts a machine while the master is down, and waits only for its volume server."""
         def accepts_connections():
             with socket.create_connection((machine.host, 3001), timeout=10):
@@ -179,21 +187,21 @@ class SeveralMachines(GivingUpTest, FailoverTest):
         # A replica on a machine that is down does not count.
         for machine in (second, first):
             machine.stop()
-        self.assert_keeps_disks(first, ["a", "--forget", "b"], "would be lost")
+        self.assert_refuses_loss(first, ["a", "--forget", "b"], "would be lost")
 
         # The volume runs, but lacks files that the index lists as present.
-        folders = list((second / "a/volume").glob("[0-9a-f][0-9a-f]"))
+        folders = list((second / "a/volume").glob(HASH_FOLDERS))
         for folder in folders:
             folder.rename(second / ("hidden-" + folder.name))
-        self.start_volume(second)
-        self.assert_keeps_disks(first, ["a", "--forget", "b"],
-                                f" {len(first.holds('b', stored))} objects would be lost")
+        self.start_without_master(second)
+        self.assert_refuses_loss(first, ["a", "--forget", "b"],
+                                 f" {len(first.holds('b', stored))} objects would be lost")
 
         # With its files back, it confirms them, and the disk may go.
         second.stop()
         for folder in folders:
             (second / ("hidden-" + folder.name)).rename(folder)
-        self.start_volume(second)
+        self.start_without_master(second)
         first.start("a", "--forget", "b")
         self.assert_readable(first, stored)
 
