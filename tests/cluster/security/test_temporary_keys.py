@@ -307,14 +307,19 @@ class OneMaster(S3Test):
 
     def test_a_session_inherits_what_a_bucket_policy_gives_its_parent(self):
         self.start_store()
-        bucket = ARN + self.bucket[1:]
+        bucket = ARN + self.bucket.removeprefix("/")
         document = policy(statement("s3:*", [bucket, bucket + "/*"], Principal={"AWS": "ann"})).encode()
         self.expect(self.s3.put(self.bucket, document, policy=""), 204)
         ann = S3(self.s3.port, ANN)
-        # Ann's session gets what the bucket's policy gives her, unless its own policy is narrower.
+
+        # Ann's session may set the bucket's policy, which her own permissions do not allow.
         self.expect(Session.of(ann).put(self.bucket, document, policy=""), 204)
+
+        # A session with a narrower policy may not.
         narrow = Session.of(ann, Policy=policy(statement("s3:PutObject", "*")))
         self.expect(narrow.put(self.bucket, document, policy=""), 403)
+
+        # Nor can it create a bucket, although an unrestricted session of root can.
         self.expect(narrow.put("/new"), 403)
         self.ok(Session.of(self.s3).put("/new"))
 
@@ -584,12 +589,14 @@ class ParentTest(S3Test):
         app = self.add_app(first, "--rotate")
         self.assertEqual(statuses(session, "GET"), {403})
 
-        # It cannot outlast its parent, but works again if the parent's expiry is lifted.
+        # A new session would last an hour, but is cut to the 600 seconds that its parent has left.
         session = Session.of(app)
         self.run_key(first, "add", "app", "--update", "--expires", "10m")
-        capped = text(self.ok(assume_role(app)), "*/Credentials/Expiration")
-        # A new session would last an hour, but is cut to the parent's 600 seconds.
-        self.assertLess(capped, time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(time.time() + 700)))
+        expiration = text(self.ok(assume_role(app)), "*/Credentials/Expiration")
+        after_the_parents_expiry = time.gmtime(time.time() + 600 + 100)  # This includes a margin.
+        self.assertLess(expiration, time.strftime("%Y-%m-%dT%H:%M:%S", after_the_parents_expiry))
+
+        # An existing session expires with its parent, but works again if that expiry is lifted.
         self.run_key(first, "add", "app", "--update", "--expires", "2s")
         wait_for("the parent expires", lambda: statuses(session, "GET") == {400}, every=0.5)
         self.run_key(first, "add", "app", "--update", "--expires", "never")

@@ -149,9 +149,12 @@ class StoreTest(ClusterTest):
         response = self.expect(fetch("PUT", plain_url + "/a", b"v"), 400)
         self.assertIn(b"use https://", response.body)
 
-        for command in (["status"], ["bench", "--count", "1"]):
-            refusal = self.cluster.run_larder(*command, "-m", plain_url, exit_status=FAILURE)
-            self.assertIn("speaks TLS only", refusal.stderr)
+        status = self.cluster.run_larder("status", "-m", plain_url, exit_status=FAILURE)
+        self.assertIn("speaks TLS only", status.stderr)
+
+        # The benchmark lists failed requests in its report.
+        bench = self.cluster.run_larder("bench", "--count", "1", "-m", plain_url, exit_status=FAILURE)
+        self.assertIn("speaks TLS only", bench.stdout)
 
     def test_a_command_without_the_ca_names_that_cause(self):
         for command in (["status"], ["bench", "--count", "1"]):

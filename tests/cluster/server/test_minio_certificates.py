@@ -17,14 +17,29 @@ from waiting import wait_for
 
 PACKAGE = pathlib.Path(ROOT, "tools/package")
 NEW_KEY = "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes"
-# There is no DNS. `elsewhere` has an address that is not the container's.
 CONTAINER = """set -e
-ip link set lo up; ip link add eth0 type veth peer name eth1; ip link set eth0 up; ip link set eth1 up
+# The container's address is 192.0.2.2.
+ip link set lo up
+ip link add eth0 type veth peer name eth1
+ip link set eth0 up
+ip link set eth1 up
 ip address add 192.0.2.2/24 dev eth0
-printf '127.0.0.1 localhost\n192.0.2.2 storage\n192.0.2.3 elsewhere\n' >hosts; mount --bind hosts /etc/hosts
-echo 'hosts: files' >nsswitch; mount --bind nsswitch /etc/nsswitch.conf
-mount -t tmpfs -o mode=711 none /root; mount -t tmpfs none /dev/shm
-echo ready; exec cat"""
+
+# There is no DNS. `elsewhere` has an address that is not the container's.
+echo '127.0.0.1 localhost' >hosts
+echo '192.0.2.2 storage' >>hosts
+echo '192.0.2.3 elsewhere' >>hosts
+mount --bind hosts /etc/hosts
+echo 'hosts: files' >nsswitch
+mount --bind nsswitch /etc/nsswitch.conf
+
+# The container has its own /root and /dev/shm.
+mount -t tmpfs -o mode=711 none /root
+mount -t tmpfs none /dev/shm
+
+# The namespaces last until the standard input is closed.
+echo ready
+exec cat"""
 
 
 @unittest.skipUnless(os.geteuid() == 0, "needs root for namespaces, and to switch to user 900")
@@ -32,7 +47,8 @@ class CertificateTest(unittest.TestCase):
     def setUp(self):
         # User 900 cannot enter the runner's temporary directory.
         self.dir = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp"))).resolve()
-        self.addCleanup(os.umask, os.umask(0o022))
+        previous_umask = os.umask(0o022)
+        self.addCleanup(os.umask, previous_umask)
         self.dir.chmod(0o755)
 
         # The scripts and programs are laid out as in the image.
@@ -64,9 +80,8 @@ class CertificateTest(unittest.TestCase):
         self.assertNotIn("PRIVATE KEY", finished.output)
         return finished
 
-    def certify(self, directory, names, options=""):
-        """Creates public.crt and private.key in the directory. It is self-signed unless `options` name a
-        CA."""
+    def create_certificate(self, directory, names, options=""):
+        """Creates public.crt and private.key, which are self-signed unless `options` name a CA."""
         self.in_container(
             f"mkdir -p {directory}; {NEW_KEY} -subj /O=test -addext subjectAltName={names} {options} "
             f"-out {directory}/public.crt -keyout {directory}/private.key")
@@ -76,8 +91,9 @@ class CertificateTest(unittest.TestCase):
             self.server.terminate()
             self.server.wait(120 * patience())
 
-    def serve(self, options, url, trust=""):
-        """Restarts the store, and checks all that a service needs. `trust` has options for curl."""
+    def restart_and_check(self, options, url, trust=""):
+        """Restarts MinIO's command with these options, and checks that S3, the console and the health checks
+        work at the URL. `trust` has options for curl."""
         self.stop()
         log = self.dir / "log"
         with log.open("w") as output:
@@ -106,81 +122,130 @@ class CertificateTest(unittest.TestCase):
     def test_one_store_follows_its_certificates(self):
         # Without certificates, the store serves plain HTTP.
         self.in_container("mkdir -m 700 /root/.minio")
-        self.serve("", "http://localhost")
+        self.restart_and_check("", "http://localhost")
 
         # This certificate is self-signed, and only root can enter its directory.
-        self.certify("/root/.minio/certs", "DNS:elsewhere,DNS:storage")
-        self.serve("", "https://storage", "--cacert /root/.minio/certs/public.crt")
+        self.create_certificate("/root/.minio/certs", "DNS:elsewhere,DNS:storage")
+        self.restart_and_check("", "https://storage", trust="--cacert /root/.minio/certs/public.crt")
 
         # The store is not given the CA of this one.
         self.in_container(f"{NEW_KEY} -subj /CN=ca -out ca.crt -keyout ca.key")
-        self.certify("config", "DNS:storage", "-CA ca.crt -CAkey ca.key -addext basicConstraints=CA:FALSE")
-        self.serve("--config-dir config", "https://storage", "--cacert ca.crt")
+        self.create_certificate("config", "DNS:storage",
+                                options="-CA ca.crt -CAkey ca.key -addext basicConstraints=CA:FALSE")
+        self.restart_and_check("--config-dir config", "https://storage", trust="--cacert ca.crt")
         # Both starts have copied a key. With -s, grep ignores temporary files that vanish meanwhile.
         copies = self.in_container("grep -rls 'PRIVATE KEY' data log /dev/shm | xargs stat -c '%a %u %m'")
         # Only one copy exists. It is private, belongs to user 900, and is in memory.
         self.assertEqual(copies.stdout, "600 900 /dev/shm\n")
 
         # --certs-dir overrides -C, and a key that user 900 can read is used in place.
-        self.certify("local", "DNS:localhost")
+        self.create_certificate("local", "DNS:localhost")
         self.in_container("chown 900 local/private.key")
-        self.serve("-C config --certs-dir=local", "https://localhost", "--cacert local/public.crt")
+        self.restart_and_check("-C config --certs-dir=local", "https://localhost",
+                               trust="--cacert local/public.crt")
         self.assertIn(f"--tls-key={self.dir}/local/private.key", (self.dir / "log").read_text())
 
-        self.serve("-S absent", "http://localhost")
+        # A directory without a certificate turns TLS off again, with a warning.
+        self.restart_and_check("-S absent", "http://localhost")
         self.assertRegex((self.dir / "log").read_text(), "warning: .*absent/public.crt, so .* plain HTTP")
 
     def test_only_the_image_minio_looks_for_certificates_unasked(self):
         # larder does nothing here. The entry point prints the command line that it would run.
         (self.dir / "lib/programs/larder").write_text("#!/bin/sh\n")
-        self.certify("certs", "DNS:localhost")
+        self.create_certificate("certs", "DNS:localhost")
         self.in_container("mkdir -p /root/.minio; cp -a certs /root/.minio; chmod 700 /root")
         self.assertIn("server --tls ", self.in_container("minio server data").stderr)
-        self.assertIn("plain HTTP",
-                      self.in_container("rm /root/.minio/certs/public.crt; minio server data").stderr)
+        self.in_container("rm /root/.minio/certs/public.crt")
+        self.assertIn("plain HTTP", self.in_container("minio server data").stderr)
 
         # Without preparation.sh, this is the ordinary image. It needs an option.
-        self.in_container("rm lib/preparation.sh; chown -R 900 certs; mount --bind certs /root/.minio/certs")
-        for mode in 700, 755:
-            self.assertRegex(self.in_container(f"chmod {mode} /root; unprivileged minio server data").stderr,
-                             "(?s)certs are ignored.*server --no-tls --relay ")
-        for option in "--certs-dir", "--config-dir":
-            output = self.in_container(f"unprivileged minio server data {option} /root/.minio/certs").output
-            self.assertIn("server --tls --tls-cert=/root/.minio/certs/public.crt ", output)
-            self.assertNotIn("ignored", output)
-
-    def test_a_certificate_that_cannot_be_used_prevents_the_start(self):
-        self.certify("good", "DNS:storage")
-        self.certify("foreign", "DNS:elsewhere,DNS:*.test.example")
         self.in_container("""
-            for name in keyless garbled mismatched linked replaceable; do cp -a good $name; done
-            mkdir -p unmounted/{public.crt,private.key} encrypted expired
-            cp good/public.crt encrypted; cp good/private.key expired
-            openssl pkey -in good/private.key -aes256 -passout pass:word -out encrypted/private.key
-            openssl x509 -in good/public.crt -key good/private.key -days 0 -out expired/public.crt
-            rm keyless/private.key; echo text >garbled/public.crt; cp foreign/private.key mismatched
-            ln -sf ../good/private.key linked; chown 900 replaceable
-            mkdir volume; ln -s ../good volume/certs; chown 900 volume
-            cp -a good closed; chmod 700 closed; ln -s ../closed volume/closed""")
+            rm lib/preparation.sh
+            chown -R 900 certs
+            mount --bind certs /root/.minio/certs""")
+        for mode in "700", "755":
+            self.in_container(f"chmod {mode} /root")
+            start = self.in_container("unprivileged minio server data")
+            self.assertRegex(start.stderr, "(?s)certs are ignored.*server --no-tls --relay ")
+        for option in "--certs-dir", "--config-dir":
+            start = self.in_container(f"unprivileged minio server data {option} /root/.minio/certs")
+            self.assertIn("server --tls --tls-cert=/root/.minio/certs/public.crt ", start.stderr)
+            self.assertNotIn("ignored", start.output)
 
-        # Root does not copy a key that user 900 could have replaced.
-        for name in "linked", "replaceable", "volume/certs":
-            self.assertRegex(self.in_container(f"minio server data -S {name}", exit_status=2).stderr,
-                             "cannot read .*/private.key")
+    def refusal(self, directory, prefix=""):
+        """Returns the message with which a start refuses this directory of certificates."""
+        return self.in_container(f"{prefix} minio server data -S {directory}", exit_status=2).stderr
+
+    def test_root_does_not_copy_a_key_that_user_900_could_have_replaced(self):
+        self.create_certificate("good", "DNS:storage")
+        self.in_container("""
+            # The key is a link.
+            cp -a good linked
+            ln -sf ../good/private.key linked
+
+            # User 900 owns the key's directory.
+            cp -a good replaceable
+            chown 900 replaceable
+
+            # The key's directory is a link that user 900 can change.
+            mkdir volume
+            ln -s ../good volume/certs
+            chown 900 volume""")
+
+        for directory in "linked", "replaceable", "volume/certs":
+            self.assertRegex(self.refusal(directory), "cannot read .*/private.key")
         self.assertEqual(self.in_container("ls /dev/shm").stdout, "")
 
-        # Every other fault has its own message.
-        for name, message in (("volume/closed", "cannot look"), ("keyless", "no private.key"),
-                              ("garbled", "not a certificate"), ("foreign", "extra_hosts"),
-                              ("unmounted", "not a regular file"), ("expired", "has expired"),
-                              ("encrypted", "is encrypted")):
-            self.assertIn(message, self.in_container(f"minio server data -S {name}", exit_status=2).stderr)
-        for name, message in ("good", "cannot read"), ("closed", "cannot look"):
-            self.assertIn(message, self.in_container(f"unprivileged minio server data -S {name}",
-                                                     exit_status=2).stderr)
-        self.assertIn("does not match",
-                      self.in_container("minio server data -S mismatched", exit_status=2).stderr)
+    def test_files_that_user_900_cannot_reach_prevent_the_start(self):
+        self.create_certificate("good", "DNS:storage")  # Only root can read its key.
+        self.in_container("""
+            cp -a good closed
+            chmod 700 closed
+            mkdir volume
+            ln -s ../closed volume/closed
+            chown 900 volume""")
 
-        # The foreign certificate works once one of its names leads to the container.
+        # Root does not follow a link that user 900 can change.
+        self.assertIn("cannot look", self.refusal("volume/closed"))
+
+        # If the container starts as user 900, nobody can copy the key.
+        self.assertIn("cannot read", self.refusal("good", prefix="unprivileged"))
+        self.assertIn("cannot look", self.refusal("closed", prefix="unprivileged"))
+
+    def test_each_fault_of_the_files_has_its_own_message(self):
+        self.create_certificate("good", "DNS:storage")
+        self.create_certificate("other", "DNS:elsewhere,DNS:*.test.example")
+        self.in_container("""
+            cp -a good keyless
+            rm keyless/private.key
+
+            cp -a good garbled
+            echo text >garbled/public.crt
+
+            # Docker creates directories in place of files that are missing on the host.
+            mkdir -p unmounted/public.crt unmounted/private.key
+
+            mkdir expired
+            cp good/private.key expired
+            openssl x509 -in good/public.crt -key good/private.key -days 0 -out expired/public.crt
+
+            mkdir encrypted
+            cp good/public.crt encrypted
+            openssl pkey -in good/private.key -aes256 -passout pass:word -out encrypted/private.key
+
+            cp -a good mismatched
+            cp other/private.key mismatched""")
+
+        self.assertIn("no private.key", self.refusal("keyless"))
+        self.assertIn("not a certificate", self.refusal("garbled"))
+        self.assertIn("not a regular file", self.refusal("unmounted"))
+        self.assertIn("has expired", self.refusal("expired"))
+        self.assertIn("is encrypted", self.refusal("encrypted"))
+        self.assertIn("does not match", self.refusal("mismatched"))
+
+    def test_one_name_of_the_certificate_must_lead_to_the_container(self):
+        self.create_certificate("foreign", "DNS:elsewhere,DNS:*.test.example")
+        self.assertIn("extra_hosts", self.refusal("foreign"))
+
         self.in_container("echo 127.0.0.1 s3.test.example >>hosts")
-        self.serve("-S foreign", "https://s3.test.example", "--cacert foreign/public.crt")
+        self.restart_and_check("-S foreign", "https://s3.test.example", trust="--cacert foreign/public.crt")

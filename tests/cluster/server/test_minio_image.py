@@ -19,7 +19,8 @@ CONSOLE_OFFSET = 11  # local_machine() puts the console this far above the maste
 PACKAGE = pathlib.Path(ROOT, "tools/package")
 # "hidden" marks the secrets in these tests.
 PASSWORD = 'hidden"\\$x:@password'
-ROOT_USER = ["MINIO_ROOT_USER=app", "MINIO_ROOT_PASSWORD=" + PASSWORD]
+USER_NAME = "MINIO_ROOT_USER=app"
+ROOT_USER = [USER_NAME, "MINIO_ROOT_PASSWORD=" + PASSWORD]
 
 
 def make_folders(top, *names):
@@ -56,8 +57,8 @@ class BucketFolderTest(ServerTest):
         self.assert_readable(store, stored)
 
         # Some health checks ask the console's port.
-        self.expect(fetch("GET", f"https://{store.host}:{store.port + CONSOLE_OFFSET}/minio/health/live"),
-                    200)
+        console = f"https://{store.host}:{store.port + CONSOLE_OFFSET}"
+        self.expect(fetch("GET", console + "/minio/health/live"), 200)
 
     def test_anything_else_is_refused_and_left_untouched(self):
         store = self.local_machine()
@@ -124,10 +125,11 @@ class InitialBucketTest(ServerTest):
 
     def test_only_a_new_bucket_gets_its_permission(self):
         names = ["old", "download", "upload", "public", "none", "private", "plain"]
+        # Each entry is BUCKET or BUCKET:PERMISSION. Commas, semicolons and spaces all separate them.
+        listed = ("old:public,native:public, plain;"
+                  "download:download,upload:upload,public:public,none:none,private:private")
 
         def start():
-            named_after_their_permission = ",".join(f"{name}:{name}" for name in names[1:-1])
-            listed = "old:public,native:public, plain;" + named_after_their_permission
             self.store.start("a", env=[*ROOT_USER, "LARDER_BUCKETS=" + listed])
 
         def public_access():
@@ -152,8 +154,8 @@ class InitialBucketTest(ServerTest):
                                            "public": ["list", "read", "write"]})
 
         # A restart does not undo later changes of the policies.
-        narrower = self.s3_succeeds("GET", "/download", policy="").body.replace(b":::download", b":::public")
-        self.s3_succeeds("PUT", "/public", narrower, policy="")
+        download_policy = self.s3_succeeds("GET", "/download", policy="").body
+        self.s3_succeeds("PUT", "/public", download_policy.replace(b":::download", b":::public"), policy="")
         self.s3_succeeds("DELETE", "/download", policy="")
         self.store.stop()
         start()
@@ -174,10 +176,12 @@ class RootTest(unittest.TestCase):
     def setUp(self):
         # User 900 cannot enter the runner's temporary directory.
         self.dir = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory(dir="/var/tmp"))).resolve()
-        self.addCleanup(os.umask, os.umask(0o022))
+        previous_umask = os.umask(0o022)
+        self.addCleanup(os.umask, previous_umask)
         self.dir.chmod(0o755)
         make_folders(self.dir, "bin", "lib/programs", "top")
-        self.top, lib = self.dir / "top", self.dir / "lib"
+        self.top = self.dir / "top"  # The commands run in this directory.
+        lib = self.dir / "lib"
         shutil.copy(PACKAGE / "entrypoint.sh", lib / "entrypoint")
         shutil.copy(PACKAGE / "minio/unprivileged.sh", lib / "unprivileged")
         shutil.copy(PACKAGE / "certificates.sh", lib)
@@ -206,13 +210,15 @@ class RootTest(unittest.TestCase):
             for line in (r"Uid:(\t900){4}", r"Gid:(\t900){4}", r"Groups:\t44 900 ?", r"CapPrm:\t0+",
                          r"NoNewPrivs:\t1"):
                 self.assertRegex(output, f"(?m)^{line}$", command)
+
+        # Any other user stays who it is.
         self.assertIn("Uid:\t1000\t", self.in_image("setpriv --reuid 1000 minio server other").stdout)
 
         # If root cannot switch to user 900, nothing runs.
         for command in "minio server other", "larder status":
-            output = self.in_image("setpriv --bounding-set -setuid " + command, exit_status=2).output
-            self.assertIn("never runs as root", output)
-            self.assertNotIn("Uid:", output)
+            refusal = self.in_image("setpriv --bounding-set -setuid " + command, exit_status=2)
+            self.assertIn("never runs as root", refusal.stderr)
+            self.assertNotIn("Uid:", refusal.output)
         self.assertEqual(os.listdir(self.top), ["data"])  # "other" was never created.
 
     def test_a_program_does_not_learn_the_path_that_keeps_the_privileges(self):
@@ -220,37 +226,43 @@ class RootTest(unittest.TestCase):
         900. Here, bash stands in for larder, and prints that name."""
         shutil.copy(shutil.which("bash"), self.dir / "lib/programs/larder")
         for user in 0, 1000:
-            self.assertEqual(self.in_image(f"setpriv --reuid {user} larder -c 'echo $0'").output, "larder\n")
+            finished = self.in_image(f"setpriv --reuid {user} larder -c 'echo $0'")
+            self.assertEqual(finished.stdout, "larder\n")
+            self.assertEqual(finished.stderr, "")
 
     def test_default_buckets_may_have_permissions(self):
         shutil.copy(PACKAGE / "minio/default-command.sh", self.dir / "bin")
-        output = self.in_image("default-command.sh",
-                               [*ROOT_USER, "MINIO_DATA_DIR=data",
-                                "MINIO_DEFAULT_BUCKETS=one:download, two;three:none"]).stdout
+        variables = [*ROOT_USER, "MINIO_DATA_DIR=data", "MINIO_DEFAULT_BUCKETS=one:download, two;three:none"]
+        output = self.in_image("default-command.sh", variables).stdout
         self.assertIn("\nLARDER_BUCKETS=one:download, two;three:none\n", output)
 
     def test_the_default_command_uses_the_certificate_in_certs(self):
-        certs, script = self.top / "certs", self.dir / "bin/default-command.sh"
-        script.write_text((PACKAGE / "minio/default-command.sh").read_text().replace("=/certs", f"={certs}"))
+        # This copy of the script uses a directory of the test instead of /certs.
+        certs = self.top / "certs"
+        script = self.dir / "bin/default-command.sh"
+        original = (PACKAGE / "minio/default-command.sh").read_text()
+        script.write_text(original.replace("=/certs", f"={certs}"))
         script.chmod(0o755)
 
         def start(scheme, **options):
             return self.in_image(script.name, [*ROOT_USER, "MINIO_DATA_DIR=data", "MINIO_SCHEME=" + scheme],
                                  **options)
 
+        # Without a certificate, only plain HTTP starts.
         self.assertIn("must be http or https", start("tls", exit_status=2).stderr)
         self.assertIn("public.crt is missing", start("https", exit_status=2).stderr)
         certs.mkdir()
         self.assertIn("public.crt is missing", start("HTTPS", exit_status=2).stderr)
         self.assertIn(" --no-tls ", start("http").stdout)
 
+        # With a certificate, TLS is on even if MINIO_SCHEME is empty.
         self.in_image("openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /O=test "
                       "-addext subjectAltName=IP:127.0.0.1 -out certs/public.crt -keyout certs/private.key")
         (certs / "private.key").chmod(0o644)
         for scheme in "https", "":
-            output = start(scheme).output
-            self.assertIn(f" --tls --tls-cert={certs}/public.crt ", output)
-            self.assertNotIn("MINIO_SCHEME", output)
+            finished = start(scheme)
+            self.assertIn(f" --tls --tls-cert={certs}/public.crt ", finished.stdout)
+            self.assertNotIn("MINIO_SCHEME", finished.output)
 
     def test_root_does_not_act_on_what_user_900_can_change(self):
         make_folders(self.top, "volume/inner", "system")
@@ -266,17 +278,22 @@ class RootTest(unittest.TestCase):
         for name in "owned", "volume":
             os.chown(self.top / name, 900, 900)
 
-        # A file of variables that user 900 can change makes root neither read a secret nor give a directory
-        # away.
-        for name in "owned", "writable", "volume/inner/variables", "shortcut/variables":
-            output = self.in_image("minio server",
-                                   [ROOT_USER[0], f"MINIO_CONFIG_ENV_FILE={self.top}/{name}"]).output
-            self.assertNotIn("hidden", output, name)
-            self.assertIn("user 900 can change", output)
+        # Each file of variables names the directory "system" and root's file "secret". Root must neither give
+        # that directory away nor read that file.
+        files = {
+            "user 900 owns the file": "owned",
+            "everyone can write the file": "writable",
+            "user 900 owns a directory above it": "volume/inner/variables",
+            "a link leads into that directory": "shortcut/variables",
+        }
+        for case, name in files.items():
+            finished = self.in_image("minio server", [USER_NAME, f"MINIO_CONFIG_ENV_FILE={self.top}/{name}"])
+            self.assertNotIn("hidden", finished.output, case)
+            self.assertIn("user 900 can change", finished.stderr, case)
         self.assertEqual(self.given_away(), ["owned", "volume"])
 
         # A password file in that user's directory is not read as root either.
-        variables = [ROOT_USER[0], f"MINIO_ROOT_PASSWORD_FILE={self.top}/volume/secret"]
+        variables = [USER_NAME, f"MINIO_ROOT_PASSWORD_FILE={self.top}/volume/secret"]
         self.assertNotIn("hidden", self.in_image("minio server volume", variables).output)
 
     def test_only_directories_without_data_change_their_owner(self):
@@ -290,60 +307,80 @@ class RootTest(unittest.TestCase):
 
         # A start that fails for lack of a root user gives nothing away.
         self.in_image("minio server refused", env=[], exit_status=2)
-        # Only the first three arguments qualify. The others involve a file, a nested folder or a link.
-        self.in_image(f"minio server ./empty/ {self.top}//folders new/-disk{{1...2}} file deep deep-file "
-                      "has-link link link/ link/. link/inner link/absent link/../target "
-                      "dangling dangling/x file/.letter")
+
+        without_data = f"./empty/ {self.top}//folders new/-disk{{1...2}}"
+        with_data = "file deep deep-file file/.letter"
+        with_links = "has-link link link/ link/. link/inner link/absent link/../target dangling dangling/x"
+        self.in_image(f"minio server {without_data} {with_data} {with_links}")
+
         self.assertEqual(self.given_away(), ["empty", "folders", "folders/one", "new/-disk1", "new/-disk2"])
         self.assertEqual(os.listdir(self.top / "target"), ["inner"])
 
-    def test_no_line_of_the_variables_is_dropped(self):
-        def start(content, **options):
-            (self.top / "variables").write_bytes(content)
-            return self.in_image("minio server data", [*ROOT_USER, "MINIO_CONFIG_ENV_FILE=variables"],
-                                 **options)
+    def start_with_file_of_variables(self, content, **options):
+        (self.top / "variables").write_bytes(content)
+        return self.in_image("minio server data", [*ROOT_USER, "MINIO_CONFIG_ENV_FILE=variables"], **options)
 
-        # The usual encodings, line endings and spellings are understood, and comments are skipped.
+    def test_the_file_of_variables_may_have_any_usual_encoding_and_spelling(self):
         line = "MINIO_API_CORS_ALLOW_ORIGIN=https://ä.example"
-        for content in (line.encode("utf-8-sig"), (line + "\r\n").encode("utf-16"),
-                        ("\ufeff" + line).encode("utf-16-be"), f"# note\r{line}\r".encode(),
-                        line.replace("=", " = ").encode(), line.lower().encode(),
-                        f"; MINIO_DOMAIN=comment\n[section]\n{line}".encode()):
-            output = start(content).output
-            self.assertIn(f"\n{line}\n", output, content)
-            self.assertNotIn("MINIO_DOMAIN", output)
-        self.assertIn("\nLARDER_ENCRYPTED_DISKS=on\n", start(b"LARDER_ENCRYPTED_DISKS=on").stdout)
+        contents = {
+            "UTF-8 with a byte order mark": line.encode("utf-8-sig"),
+            "UTF-16 from Windows": (line + "\r\n").encode("utf-16"),
+            "big-endian UTF-16": ("\ufeff" + line).encode("utf-16-be"),
+            "only carriage returns": f"# note\r{line}\r".encode(),
+            "spaces around the equals sign": line.replace("=", " = ").encode(),
+            "lower case": line.lower().encode(),
+            "a comment and a section of an INI file": f"; MINIO_DOMAIN=comment\n[section]\n{line}".encode(),
+        }
+        for case, content in contents.items():
+            with self.subTest(case):
+                finished = self.start_with_file_of_variables(content)
+                self.assertIn(f"\n{line}\n", finished.stdout)
+                self.assertNotIn("MINIO_DOMAIN", finished.output)
 
-        # A line that is not understood stops the start, and its value is not printed.
-        for unclear in "MINIO_ROOT_PASSWORD: hidden", "set MINIO_ROOT_PASSWORD=hidden":
-            output = start(f"\r\n{unclear}\r\n".encode(), exit_status=2).output
-            self.assertIn("line 2 of variables is not understood", output)
-            self.assertNotIn("hidden", output)
+    def test_the_file_of_variables_may_set_those_of_larder(self):
+        finished = self.start_with_file_of_variables(b"LARDER_ENCRYPTED_DISKS=on")
+        self.assertIn("\nLARDER_ENCRYPTED_DISKS=on\n", finished.stdout)
 
-    def test_root_reads_a_private_secret_but_not_through_a_link(self):
-        (self.top / "secret").write_text("hidden-password\n")
-        (self.top / "variables").write_text(
-            "# MINIO_DOMAIN=comment\nexport MINIO_ROOT_USER='app'\r\nMINIO_ROOT_PASSWORD=\"hidden$(>ran)\"\n"
-            "PATH=/absent\nMINIO_VOLUMES=one two\n")
-        for name in "secret", "variables":
-            (self.top / name).chmod(0o600)
-            (self.top / f"link-{name}").symlink_to(name)
+    def test_an_unclear_line_stops_the_start_and_is_not_printed(self):
+        for line in "MINIO_ROOT_PASSWORD: hidden", "set MINIO_ROOT_PASSWORD=hidden":
+            refusal = self.start_with_file_of_variables(f"\r\n{line}\r\n".encode(), exit_status=2)
+            self.assertIn("line 2 of variables is not understood", refusal.stderr)
+            self.assertNotIn("hidden", refusal.output)
+
+    def write_private_file(self, name, content):
+        """Writes a file that only root can read, and returns two relative paths to it through links."""
+        (self.top / name).write_text(content)
+        (self.top / name).chmod(0o600)
+        (self.top / f"link-{name}").symlink_to(name)
         (self.top / "here").symlink_to(".")
+        return f"link-{name}", f"here/{name}"
 
-        output = self.in_image("minio server data",
-                               [ROOT_USER[0], f"MINIO_ROOT_PASSWORD_FILE={self.top}/secret"]).stdout
-        self.assertIn("\nMINIO_ROOT_PASSWORD=hidden-password\n", output)
-        # No shell runs the file of variables, so $(>ran) stays as it is, and PATH is not applied.
-        output = self.in_image("minio server", ["MINIO_CONFIG_ENV_FILE=variables"]).output
+    def test_root_reads_a_private_password_but_not_through_a_link(self):
+        paths_through_links = self.write_private_file("secret", "hidden-password\n")
+
+        def start(password_file):
+            variables = [USER_NAME, f"MINIO_ROOT_PASSWORD_FILE={password_file}"]
+            return self.in_image("minio server data", variables)
+
+        self.assertIn("\nMINIO_ROOT_PASSWORD=hidden-password\n", start(self.top / "secret").stdout)
+        for path in paths_through_links:
+            self.assertNotIn("hidden", start(path).output)
+
+    def test_root_reads_a_private_file_of_variables_but_not_through_a_link(self):
+        paths_through_links = self.write_private_file(
+            "variables",
+            "# MINIO_DOMAIN=comment\n"
+            "export MINIO_ROOT_USER='app'\r\n"
+            'MINIO_ROOT_PASSWORD="hidden$(>ran)"\n'
+            "PATH=/absent\n"
+            "MINIO_VOLUMES=one two\n")
+
+        # No shell runs the file, so $(>ran) stays as it is, and PATH is not applied.
+        output = self.in_image("minio server", ["MINIO_CONFIG_ENV_FILE=variables"]).stdout
         self.assertCountEqual(re.findall(r"(?m)^MINIO_(?:ROOT|DOMAIN|CONFIG).*", output),
                               ["MINIO_ROOT_USER=app", "MINIO_ROOT_PASSWORD=hidden$(>ran)"])
         self.assertIn("-- one two\n", output)
 
-        # Neither file is read through a link.
-        for way in "link-", "here/":
-            self.assertNotIn("hidden",
-                             self.in_image("minio server data",
-                                           [ROOT_USER[0], f"MINIO_ROOT_PASSWORD_FILE={way}secret"]).output)
-            self.assertIn("cannot read",
-                          self.in_image("minio server", [f"MINIO_CONFIG_ENV_FILE={way}variables"],
-                                        exit_status=2).stderr)
+        for path in paths_through_links:
+            refusal = self.in_image("minio server", [f"MINIO_CONFIG_ENV_FILE={path}"], exit_status=2)
+            self.assertIn("cannot read", refusal.stderr)
