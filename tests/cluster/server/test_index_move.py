@@ -1,7 +1,9 @@
 """`larder server --forget` moves the only index off a disk that still works.
 
 An index has an ID, which a move keeps and a rebuild changes. It is a LevelDB directory, so overwriting its
-file CURRENT corrupts it. With --setup-only, the server prepares the disks and exits.
+file CURRENT corrupts it. "a" and "b" are the directories of disks, and `store / "a"` is such a path. start()
+waits until the store is up, whereas run() waits for the server to exit, which --setup-only makes it do after
+it has prepared the disks. Both return the output.
 """
 import json
 import shutil

@@ -4,6 +4,7 @@
 are the directories of disks, and `store / "a"` is such a directory's path. holds() returns those of the keys
 of which a disk has a replica. A disk's "record" is its members.json, which lists the disks of the store.
 found_store() creates a store on a machine's disk "a", and join() adds another machine with a disk "a".
+Usually, start() ends by waiting for a settled store, and racing() skips that wait.
 """
 import os
 import shutil
@@ -62,6 +63,8 @@ class OneMachine(GivingUpTest):
         else:
             lost = len(stored) + 1
         self.assert_refuses_loss(store, ["a", "b", "c", "--forget", "d"], f"{lost} objects would be lost")
+
+        # Four fragments are enough to read the objects.
         with racing():  # The fragments cannot be recreated.
             store.start("a", "b", "c", "d")
         self.assert_readable(store, stored)
@@ -194,8 +197,8 @@ class SeveralMachines(GivingUpTest, FailoverTest):
         for folder in folders:
             folder.rename(second / ("hidden-" + folder.name))
         self.start_without_master(second)
-        self.assert_refuses_loss(first, ["a", "--forget", "b"],
-                                 f" {len(first.holds('b', stored))} objects would be lost")
+        on_b = len(first.holds("b", stored))
+        self.assert_refuses_loss(first, ["a", "--forget", "b"], f" {on_b} objects would be lost")
 
         # With its files back, it confirms them, and the disk may go.
         second.stop()
