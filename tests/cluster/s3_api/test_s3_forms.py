@@ -17,7 +17,8 @@ from s3 import MIB, PART, S3, V4, S3Test, b64, endpoint_of, etag, text, with_end
 from shards import Groups, ShardsTest, owner
 from waiting import wait_for
 
-ROOT, READER = ("root", "the-secret-of-root"), ("reader", "the-secret-of-reader")
+ROOT = ("root", "the-secret-of-root")
+READER = ("reader", "the-secret-of-reader")
 FORM = {"Content-Type": "multipart/form-data; boundary=BOUNDARY"}
 NEAR_MISSES = b"\r\n--BOUNDAR\r\r\n--\r\n-"  # Content that almost looks like the boundary.
 
@@ -49,20 +50,26 @@ class FormTest(S3Test):
     def signed(self, *conditions, account=ROOT, **fields):
         """Returns the fields of a form with a version 4 signature. Its policy allows each of `fields`."""
         date = time.strftime("%Y%m%dT%H%M%SZ", time.gmtime())
-        scope, key = date[:8] + "/anywhere/s3/aws4_request", b"AWS4" + account[1].encode()
+        scope = date[:8] + "/anywhere/s3/aws4_request"
         fields.update({"x-amz-algorithm": V4, "x-amz-credential": account[0] + "/" + scope,
                        "x-amz-date": date})
-        exact = ({name: value} for name, value in fields.items())
-        encoded = b64(json.dumps(self.policy(*conditions, *exact)).encode())
+        exact_matches = [{name: value} for name, value in fields.items()]
+        encoded = b64(json.dumps(self.policy(*conditions, *exact_matches)).encode())
+
+        signature = b"AWS4" + account[1].encode()
         for step in (*scope.split("/"), encoded):
-            key = hmac.digest(key, step.encode(), "sha256")
-        return {"key": "k", **fields, "policy": encoded, "x-amz-signature": key.hex()}
+            signature = hmac.digest(signature, step.encode(), "sha256")
+        return {"key": "k", **fields, "policy": encoded, "x-amz-signature": signature.hex()}
+
+    def signed_v2(self, account=ROOT):
+        """Returns the fields of a form with a version 2 signature."""
+        return {"key": "k", **sign_v2(self.policy(), account)}
 
     def post(self, body, headers=FORM, path=None):
         return S3(self.s3.port).post(path or self.bucket, body, headers)
 
-    def submit(self, *form, **more):
-        return self.post(body_of(*form, **more))
+    def submit(self, fields, file=b"content", **options):
+        return self.post(body_of(fields, file, **options))
 
 
 class Forms(FormTest):
@@ -74,16 +81,16 @@ class Forms(FormTest):
     def setUp(self):
         self.use_new_bucket(self.cluster.master, account=ROOT)
 
-    def test_both_signature_versions(self):
-        for fields in (self.signed(), {"key": "k", **sign_v2(self.policy())}):
+    def test_a_form_with_either_version_of_signature_stores_its_file(self):
+        for fields in (self.signed(), self.signed_v2()):
             for content in (b"", NEAR_MISSES, PART + NEAR_MISSES * 50000):
                 response = self.expect(self.submit(fields, content, after=part("submit", "Upload")), 204)
                 self.assertEqual(response.headers["etag"], etag(content))
                 self.assertEqual(response.headers["location"], "http://%s%s/k" % (self.s3.host, self.bucket))
                 self.assert_object(self.bucket + "/k", content)
 
-    def test_signatures_and_permissions(self):
-        for sign in (self.signed, lambda account: {"key": "k", **sign_v2(self.policy(), account)}):
+    def test_a_form_needs_a_complete_signature_of_an_account_that_may_write(self):
+        for sign in (self.signed, self.signed_v2):
             self.assert_s3_error(self.submit(sign(account=("root", "wrong"))), 403, "SignatureDoesNotMatch")
             self.assert_s3_error(self.submit(sign(account=("nobody", "x"))), 403, "InvalidAccessKeyId")
             self.assert_s3_error(self.submit(sign(account=READER)), 403, "AccessDenied")
@@ -93,21 +100,23 @@ class Forms(FormTest):
                 self.assert_s3_error(self.submit(rest), 400, "InvalidArgument")
         self.assert_s3_error(self.s3.get(self.bucket + "/k"), 404, "NoSuchKey")
 
-    def test_anonymous_forms(self):
+    def test_an_unsigned_form_is_accepted_only_where_anybody_may_write(self):
         self.assert_s3_error(self.submit({"key": "k"}), 403, "AccessDenied")
-        # A page on another site must not be able to use a password that the browser has remembered.
-        with_password = {**FORM, **basic(":".join(ROOT)), "Origin": "https://elsewhere.test"}
-        self.assert_s3_error(self.post(body_of({"key": "k"}), with_password), 403, "AccessDenied")
-        self.ok(self.s3.put("/dropbox"))
+
+        self.ok(self.s3.put("/dropbox"))  # The credentials file lets anybody write here.
         self.expect(self.post(body_of({"key": "k"}), path="/dropbox"), 204)
         self.assert_object("/dropbox/k", b"content")
 
-    def test_acls_and_bucket_policies(self):
-        anonymous = endpoint_of(self.cluster.master)
-        self.bucket += "-open"
+    def test_a_page_on_another_site_cannot_use_a_password_that_the_browser_remembers(self):
+        with_password = {**FORM, **basic(":".join(ROOT)), "Origin": "https://elsewhere.test"}
 
-        # The bucket's ACL decides whether an unsigned form is accepted, and the form can set the object's
-        # ACL.
+        self.assert_s3_error(self.post(body_of({"key": "k"}), with_password), 403, "AccessDenied")
+
+    def test_acls_and_bucket_policies_apply_to_forms(self):
+        anonymous = endpoint_of(self.cluster.master)
+        self.bucket += "-open"  # The forms go to this new bucket.
+
+        # The bucket's ACL decides whether an unsigned form is accepted. The form sets the object's ACL.
         self.ok(self.s3.put(self.bucket, None, {"x-amz-acl": "public-read-write",
                                                 "x-amz-object-ownership": "ObjectWriter"}))
         self.expect(self.submit({"key": "k", "acl": "public-read"}), 204)
@@ -124,32 +133,41 @@ class Forms(FormTest):
         self.expect(self.submit({"key": "Allow/k"}), 204)
         self.assert_s3_error(self.submit(self.signed(key="Deny/k")), 403, "AccessDenied")
 
-    def test_conditions(self):
+    def test_a_form_must_meet_the_conditions_of_its_policy(self):
         fields = self.signed(["StArTs-WiTh", "$CoNtEnT-tYpE", "image/"], ["eq", "$x-amz-meta-a", "1"],
                              ["starts-with", "$key", "up/"])
         fields.update({"key": "up/k", "content-type": "image/png", "X-Amz-Meta-A": "1", "x-ignore-me": "x"})
+
         # The policy does not allow another key, a field that it does not name, or another bucket. Names
         # ignore case, so "KEY" is a duplicate of "key".
         for change in ({"key": "other"}, {"extra": "x"}, {"bucket": "other"}):
             self.assert_s3_error(self.submit({**fields, **change}), 403, "AccessDenied")
         self.assert_s3_error(self.submit({**fields, "KEY": "other"}), 400, "InvalidArgument")
         self.assert_s3_error(self.post(body_of(fields), path="/dropbox"), 403, "AccessDenied")
+
         self.expect(self.submit(fields), 204)
-        self.assert_object(self.bucket + "/up/k", b"content", {"content-type": "image/png", "x-amz-meta-a": "1"})
+        stored_headers = {"content-type": "image/png", "x-amz-meta-a": "1"}
+        self.assert_object(self.bucket + "/up/k", b"content", stored_headers)
 
-    def test_a_malformed_or_expired_policy_is_refused(self):
+    def test_a_malformed_policy_is_refused(self):
         self.assert_s3_error(self.submit({"key": "k", **sign_v2("{")}), 400, "InvalidPolicyDocument")
-        self.assert_s3_error(self.submit({"key": "k", **sign_v2(self.policy(seconds=-5))}), 403, "AccessDenied")
 
-    def test_size_range(self):
-        fields = self.signed(["content-length-range", 3, "100000"])
+    def test_an_expired_policy_is_refused(self):
+        expired = self.policy(seconds=-5)
+        self.assert_s3_error(self.submit({"key": "k", **sign_v2(expired)}), 403, "AccessDenied")
+
+    def test_a_file_must_be_within_the_policys_range_of_sizes(self):
+        fields = self.signed(["content-length-range", 3, "100000"])  # A limit may be a number or a string.
         for size in (3, 100000):
             self.expect(self.submit(fields, PART[:size]), 204)
-        for content, code, element, limit in ((b"12", "EntityTooSmall", "MinSizeAllowed", "3"),
-                                              (PART[:100001], "EntityTooLarge", "MaxSizeAllowed", "100000")):
-            response = self.submit(fields, content)
-            self.assert_s3_error(response, 400, code)
-            self.assertEqual(text(response, element), limit)
+
+        too_small = self.submit(fields, b"12")
+        self.assert_s3_error(too_small, 400, "EntityTooSmall")
+        self.assertEqual(text(too_small, "MinSizeAllowed"), "3")
+
+        too_large = self.submit(fields, PART[:100001])
+        self.assert_s3_error(too_large, 400, "EntityTooLarge")
+        self.assertEqual(text(too_large, "MaxSizeAllowed"), "100000")
 
         # A file that is far too large is refused before all of it has been sent.
         body = body_of(fields, PART)
@@ -157,54 +175,77 @@ class Forms(FormTest):
             self.assert_s3_error(connection.send(body[:5000]).answer(), 400, "EntityTooLarge")
         self.assert_object(self.bucket + "/k", PART[:100000])
 
-    def test_file_names(self):
-        fields = {**self.signed(["starts-with", "$x-amz-meta-name", ""]), "key": "up/${filename}",
-                  "x-amz-meta-name": "${filename}"}
+    def signed_with_filename_variables(self):
+        fields = self.signed(["starts-with", "$x-amz-meta-name", ""])
+        return {**fields, "key": "up/${filename}", "x-amz-meta-name": "${filename}"}
+
+    def test_the_name_of_the_file_replaces_a_variable_in_the_key_and_the_metadata(self):
+        fields = self.signed_with_filename_variables()
+
         for sent, name in (("C:\\Users\\me\\a.txt", "a.txt"), ("grüße 100%;+?.txt", "grüße 100%;+?.txt")):
             self.expect(self.submit(fields, filename=sent), 204)
             self.assert_object(self.bucket + "/up/" + name, b"content")
         self.assert_object(self.bucket + "/up/a.txt", b"content", {"x-amz-meta-name": "a.txt"})
 
-        # Without a file name, this key is empty. A policy must allow the key after the substitution.
-        self.assert_s3_error(self.submit({**fields, "key": "${filename}"}, filename=None), 400, "InvalidArgument")
-        exact = self.submit(self.signed(key="${filename}"), filename="a.txt")
-        self.assertIn("use starts-with", text(self.expect(exact, 403), "Message"))
+    def test_a_key_that_is_empty_or_too_long_is_refused(self):
+        fields = self.signed_with_filename_variables()
+
+        without_filename = self.submit({**fields, "key": "${filename}"}, filename=None)
+        self.assert_s3_error(without_filename, 400, "InvalidArgument")
         self.assert_s3_error(self.submit({**fields, "key": "k" * 1025}), 400, "KeyTooLongError")
 
-    def test_responses(self):
-        # The form chooses the status, but an invalid choice gives 204.
-        for asked, status in (("200", 200), ("404", 204)):
-            self.assertEqual(self.expect(self.submit(self.signed(success_action_status=asked)), status).body,
-                             b"")
-        response = self.expect(self.submit(self.signed(key="a&b", success_action_status="201")), 201)
-        self.assertEqual({element.tag: element.text for element in ElementTree.fromstring(response.body)},
-                         {"Location": "http://%s%s/a%%26b" % (self.s3.host, self.bucket),
-                          "Bucket": self.bucket[1:],
-                          "Key": "a&b", "ETag": etag(b"content")})
+    def test_a_policy_must_allow_the_key_after_the_substitution(self):
+        response = self.submit(self.signed(key="${filename}"), filename="a.txt")
 
-        # A redirect gets the object's details in its query. An invalid URL is ignored.
+        self.expect(response, 403)
+        self.assertIn("use starts-with", text(response, "Message"))
+
+    def test_the_form_chooses_the_status_but_an_invalid_choice_gives_204(self):
+        for asked, status in (("200", 200), ("404", 204)):
+            response = self.submit(self.signed(success_action_status=asked))
+            self.expect(response, status)
+            self.assertEqual(response.body, b"")
+
+    def test_the_status_201_comes_with_a_description_of_the_object(self):
+        response = self.submit(self.signed(key="a&b", success_action_status="201"))
+
+        self.expect(response, 201)
+        elements = {element.tag: element.text for element in ElementTree.fromstring(response.body)}
+        self.assertEqual(elements, {"Location": f"http://{self.s3.host}{self.bucket}/a%26b",
+                                    "Bucket": self.bucket[1:], "Key": "a&b", "ETag": etag(b"content")})
+
+    def test_a_redirect_has_the_details_of_the_object_in_its_query(self):
         response = self.submit(self.signed(key="a/b&c", success_action_redirect="https://app.test/?x=1#top"))
-        self.assertEqual(self.expect(response, 303).headers["location"],
-                         "https://app.test/?x=1&bucket=%s&key=a%%2Fb%%26c&etag=%%22%s%%22#top" % (
-                             self.bucket[1:], md5(b"content")))
+
+        self.expect(response, 303)
+        details = f"bucket={self.bucket[1:]}&key=a%2Fb%26c&etag=%22{md5(b'content')}%22"
+        self.assertEqual(response.headers["location"], f"https://app.test/?x=1&{details}#top")
+
+    def test_a_redirect_to_an_invalid_url_is_ignored(self):
         self.expect(self.submit(self.signed(redirect="https://app.test/\r\nSet-Cookie: x")), 204)
 
-    def test_headers_and_checksums(self):
+    def test_headers_are_stored_and_checksums_are_verified(self):
         headers = {"cache-control": "no-store", "content-disposition": "inline", "content-language": "de"}
         checksum = b64(hashlib.sha256(b"content").digest())
         fields = {**self.signed(**headers), "x-amz-checksum-sha256": checksum}
-        self.assertEqual(self.expect(self.submit(fields), 204).headers["x-amz-checksum-sha256"], checksum)
+
+        response = self.expect(self.submit(fields), 204)
+        self.assertEqual(response.headers["x-amz-checksum-sha256"], checksum)
+
         self.assert_s3_error(self.submit(fields, b"other"), 400, "BadDigest")
-        self.assert_s3_error(self.submit(self.signed(**{"Content-MD5": b64(bytes(16))})), 400, "BadDigest")
+        with_wrong_md5 = self.signed(**{"Content-MD5": b64(bytes(16))})
+        self.assert_s3_error(self.submit(with_wrong_md5), 400, "BadDigest")
         self.assert_object(self.bucket + "/k", b"content", headers)
 
-        # Invalid and unsupported fields are refused.
-        self.assert_s3_error(self.submit(self.signed(**{"x-amz-meta-a": "1\r\nb: 2"})), 400, "InvalidArgument")
+    def test_invalid_and_unsupported_fields_are_refused(self):
+        with_line_break = self.signed(**{"x-amz-meta-a": "1\r\nb: 2"})
+        self.assert_s3_error(self.submit(with_line_break), 400, "InvalidArgument")
         self.assert_s3_error(self.submit(self.signed(tagging="a=b")), 400, "MalformedXML")
         for name in ("x-amz-copy-source", "x-amz-server-side-encryption-aws-kms-key-id"):
-            self.assert_s3_error(self.submit(self.signed(**{name: self.bucket + "/k"})), 501, "NotImplemented")
+            fields = self.signed(**{name: self.bucket + "/k"})
+            self.assert_s3_error(self.submit(fields), 501, "NotImplemented")
 
-    def test_versions_and_locks(self):
+    def test_a_form_can_put_a_legal_hold_on_its_version(self):
         self.bucket += "-locked"
         self.ok(self.s3.put(self.bucket, None, {"x-amz-bucket-object-lock-enabled": "true"}))
         response = self.expect(self.submit(self.signed(**{"x-amz-object-lock-legal-hold": "ON"})), 204)
@@ -213,42 +254,57 @@ class Forms(FormTest):
         self.assert_s3_error(self.s3.delete(self.bucket + "/k", versionId=version), 403, "AccessDenied")
         self.assertEqual(self.s3.get(self.bucket + "/k", versionId=version).body, b"content")
 
-    def test_malformed_bodies(self):
+    def test_a_malformed_form_stores_nothing(self):
         fields = self.signed()
         body = body_of(fields)
-        # These are empty, truncated twice, without carriage returns, and without the names of the fields.
-        for bad in (b"", body[:-6], body[:100], body.replace(b"\r\n", b"\n"), body.replace(b"name", b"x")):
-            self.assert_s3_error(self.post(bad), 400, "MalformedPOSTRequest")
-        # These have no file, and two files.
-        for bad in (body.replace(b'"file"', b'"x"'), body_of(fields, after=part("file", PART[:MIB // 8]))):
-            self.assert_s3_error(self.post(bad), 400, "IncorrectNumberOfFilesInPostRequest")
+        malformed = {
+            "empty": b"",
+            "truncated in the last boundary": body[:-6],
+            "truncated in the fields": body[:100],
+            "no carriage returns": body.replace(b"\r\n", b"\n"),
+            "no names of fields": body.replace(b"name", b"x"),
+        }
+        for case, bad_body in malformed.items():
+            with self.subTest(case):
+                self.assert_s3_error(self.post(bad_body), 400, "MalformedPOSTRequest")
+
+        no_file = body.replace(b'"file"', b'"x"')
+        two_files = body_of(fields, after=part("file", PART[:MIB // 8]))
+        for bad_body in (no_file, two_files):
+            self.assert_s3_error(self.post(bad_body), 400, "IncorrectNumberOfFilesInPostRequest")
+
         # The fields before the file may have 20 KiB.
-        self.assert_s3_error(self.submit({**fields, "x-ignore-a": "x" * 21000}), 400,
-                             "MaxPostPreDataLengthExceededError")
-        self.assert_s3_error(self.post(body, {"Content-Type": "multipart/form-data"}), 400, "MalformedPOSTRequest")
+        long_fields = {**fields, "x-ignore-a": "x" * 21000}
+        self.assert_s3_error(self.submit(long_fields), 400, "MaxPostPreDataLengthExceededError")
+
+        no_boundary = {"Content-Type": "multipart/form-data"}
+        self.assert_s3_error(self.post(body, no_boundary), 400, "MalformedPOSTRequest")
         self.assert_s3_error(self.post(b"key=k", {"Content-Type": "text/plain"}), 412, "PreconditionFailed")
+
         self.assert_s3_error(self.s3.get(self.bucket + "/k"), 404, "NoSuchKey")
 
-    def test_clients_that_stop(self):
+    def test_a_form_that_is_broken_off_at_any_point_stores_nothing(self):
         body = body_of(self.signed())
         file_at = body.index(b"content\r\n")
 
-        # A form that is broken off at any point stores nothing.
         for end in (10, file_at - 1, file_at, file_at + 3, len(body) - 5):
             with S3(self.s3.port).begin("POST", self.bucket, body, FORM) as connection:
                 connection.send(body[:end])
         self.assert_s3_error(self.s3.get(self.bucket + "/k"), 404, "NoSuchKey")
 
-        # A form that arrives in chunks of one byte is stored.
+    def test_a_form_that_arrives_in_chunks_of_one_byte_is_stored(self):
+        body = body_of(self.signed())
         chunks = b"".join(b"1\r\n%c\r\n" % byte for byte in body) + b"0\r\n\r\n"
         self.expect(self.post(chunks, {**FORM, "Transfer-Encoding": "chunked"}), 204)
         self.assert_object(self.bucket + "/k", b"content")
 
-    def test_the_bucket_may_be_in_the_host_but_must_exist(self):
+    def test_the_bucket_may_be_in_the_host(self):
         hosted = endpoint_of(self.cluster.master, host=self.bucket[1:] + ".s3.example")
         response = self.expect(hosted.post("/", body_of(self.signed()), FORM), 204)
         self.assertEqual(response.headers["location"], "http://%s/k" % hosted.host)
         self.assert_object(self.bucket + "/k", b"content")
+
+    def test_the_bucket_must_exist(self):
         self.bucket = "/missing"
         self.assert_s3_error(self.submit(self.signed()), 404, "NoSuchBucket")
 
@@ -280,7 +336,8 @@ class Forwarded(FormTest, ShardsTest):
             key = next(key for key in candidates if owner(f"{self.bucket}/{key}", [1, 2]) == shard)
             self.expect(self.submit({"key": key, "redirect": "https://app.test/"}), 303)
             fields = self.signed(["content-length-range", 1, len(PART)], key=key, success_action_status="201")
-            self.assertEqual(text(self.expect(self.submit(fields, PART), 201), "ETag"), etag(PART))
+            response = self.expect(self.submit(fields, PART), 201)
+            self.assertEqual(text(response, "ETag"), etag(PART))
             self.assert_s3_error(self.submit(fields, b""), 400, "EntityTooSmall")
             self.assert_s3_error(self.submit(fields, PART + b"x"), 400, "EntityTooLarge")
             self.assert_object(self.bucket + "/" + key, PART)

@@ -23,13 +23,17 @@ ATTEMPT = {"amz-sdk-invocation-id": "00000000-0000-4000-8000-000000000000",
 IDENTITY = {"accept-encoding": "identity"}
 UNSIGNED = {"x-amz-content-sha256": "UNSIGNED-PAYLOAD"}
 HASHED = {"x-amz-content-sha256": "{sha256}"}
-XML, BINARY = {"content-type": "application/xml"}, {"content-type": "application/octet-stream"}
-EXPECT, CHUNKED = {"expect": "100-continue"}, {"transfer-encoding": "chunked"}
-CRC, ALGORITHM = {"x-amz-checksum-crc32": "{crc}"}, {"x-amz-sdk-checksum-algorithm": "CRC32"}
+XML = {"content-type": "application/xml"}
+BINARY = {"content-type": "application/octet-stream"}
+EXPECT = {"expect": "100-continue"}
+CHUNKED = {"transfer-encoding": "chunked"}
+CRC = {"x-amz-checksum-crc32": "{crc}"}
+ALGORITHM = {"x-amz-sdk-checksum-algorithm": "CRC32"}
 TRAILER = {"content-encoding": "aws-chunked", "x-amz-content-sha256": "STREAMING-UNSIGNED-PAYLOAD-TRAILER",
            "x-amz-decoded-content-length": "{size}", "x-amz-trailer": "x-amz-checksum-crc32"}
 SIGNED_TRAILER = TRAILER | {"x-amz-content-sha256": SIGNED_CHUNKS}
-PART_CRCS, TOTAL = {"x-amz-checksum-algorithm": "CRC32"}, {"x-amz-mp-object-size": str(len(PART) + 3)}
+PART_CRCS = {"x-amz-checksum-algorithm": "CRC32"}
+TOTAL = {"x-amz-mp-object-size": str(len(PART + b"end"))}
 MODE = {"x-amz-checksum-mode": "ENABLED"}
 # With these headers, a client offers to switch to HTTP/2 without TLS.
 H2C = {"connection": "Upgrade, HTTP2-Settings", "upgrade": "h2c",
@@ -38,8 +42,11 @@ H2C = {"connection": "Upgrade, HTTP2-Settings", "upgrade": "h2c",
 
 def merge(*tables):
     """Combines the entries of each operation, whereas | replaces them."""
-    return {operation: {name: value for table in tables for name, value in table.get(operation, {}).items()}
-            for table in tables for operation in table}
+    merged = {}
+    for table in tables:
+        for operation, entries in table.items():
+            merged[operation] = merged.get(operation, {}) | entries
+    return merged
 
 
 IDS = {name: {"?x-id": name}
@@ -116,7 +123,8 @@ def crc(data):
 
 def chunks_of(data):
     """Splits the data into chunks of 128 KiB, followed by an empty chunk."""
-    return [data[start:start + 0x20000] for start in range(0, len(data), 0x20000)] + [b""]
+    size = 128 * 1024
+    return [data[start:start + size] for start in range(0, len(data), size)] + [b""]
 
 
 def chunked(data, trailer=b""):
@@ -126,57 +134,78 @@ def chunked(data, trailer=b""):
 
 
 def signed_chunks(data, trailer, sign):
-    body = b"".join(b"%x;chunk-signature=%s\r\n%s\r\n" % (
-        len(chunk), sign("PAYLOAD", sha256(b""), sha256(chunk)), chunk) for chunk in chunks_of(data))
-    return b"%s%s\r\nx-amz-trailer-signature:%s\r\n\r\n" % (
-        body[:-2], trailer, sign("TRAILER", sha256(trailer + b"\n")))
+    """Returns an aws-chunked body in which sign() has signed each chunk and the trailer."""
+    body = b""
+    for chunk in chunks_of(data):
+        signature = sign("PAYLOAD", sha256(b""), sha256(chunk))
+        body += b"%x;chunk-signature=%s\r\n%s\r\n" % (len(chunk), signature, chunk)
+    body = body.removesuffix(b"\r\n")  # The trailer directly follows the head of the last, empty chunk.
+
+    signature = sign("TRAILER", sha256(trailer + b"\n"))
+    return body + b"%s\r\nx-amz-trailer-signature:%s\r\n\r\n" % (trailer, signature)
 
 
 def signer_after(head):
     """Returns a function that continues the chain of signatures that begins in a request's head."""
-    date, scope, last = (re.search(pattern, head.decode())[1] for pattern in (
-        r"x-amz-date: (\w+)", r"Credential=\w+/([^,]+)", r"Signature=(\w+)"))
-    key = b"AWS4" + ROOT[1].encode()
+    date = re.search(r"x-amz-date: (\w+)", head.decode())[1]
+    scope = re.search(r"Credential=\w+/([^,]+)", head.decode())[1]
+    previous = re.search(r"Signature=(\w+)", head.decode())[1]
+    signing_key = b"AWS4" + ROOT[1].encode()
     for step in scope.split("/"):
-        key = hmac.digest(key, step.encode(), "sha256")
+        signing_key = hmac.digest(signing_key, step.encode(), "sha256")
 
     def sign(kind, *hashes):
-        nonlocal last
-        last = hmac.digest(key, "\n".join([f"{V4}-{kind}", date, scope, last, *hashes]).encode(),
-                           "sha256").hex()
-        return last.encode()
+        nonlocal previous
+        string_to_sign = "\n".join([f"{V4}-{kind}", date, scope, previous, *hashes])
+        previous = hmac.digest(signing_key, string_to_sign.encode(), "sha256").hex()
+        return previous.encode()
+
     return sign
 
 
 class SdkRequests(S3Test):
+    """The test sets `self.sdk` to the table of the SDK that the methods imitate."""
+
     def additions(self, operation, data=b""):
         """Returns the SDK's headers and query parameters."""
-        values = {"crc": crc(data), "size": len(data), "sha256": sha256(data)}
-        added = {name: value.format(**values) for name, value in self.sdk.get(operation, {}).items()}
-        return ({name: value for name, value in added.items() if name[0] != "?"},
-                {name[1:]: value for name, value in added.items() if name[0] == "?"})
+        headers = {}
+        parameters = {}
+        for name, template in self.sdk.get(operation, {}).items():
+            value = template.format(crc=crc(data), size=len(data), sha256=sha256(data))
+            if name.startswith("?"):
+                parameters[name.removeprefix("?")] = value
+            else:
+                headers[name] = value
+        return headers, parameters
 
     def exchange(self, method, head, body, status):
-        with Raw(self.s3.port, 60) as connection:
+        with Raw(self.s3.port, timeout=60) as connection:
             connection.send(head)
             if b"\r\nexpect: " in head:
                 self.expect(connection.answer(), 100)
-            return self.expect(connection.send(body or b"").answer(method), status)
+            connection.send(body or b"")
+            return self.expect(connection.answer(method), status)
 
     def send(self, operation, method, path, data=None, headers=None, status=200, **query):
         """Sends the request as `self.sdk` would, checks its status, and returns the response."""
         added, parameters = self.additions(operation, data or b"")
-        headers, body = self.sdk["*"] | added | (headers or {}), data
-        is_signed = headers.get("x-amz-content-sha256") == SIGNED_CHUNKS
-        if "x-amz-trailer" in headers:
-            trailer = b"x-amz-checksum-crc32:" + crc(data).encode()
-            # The head needs only the length of signed chunks, so their signatures can follow.
-            body = (signed_chunks(data, trailer, lambda *_: bytes(64)) if is_signed
-                    else chunked(data, trailer + b"\r\n"))
+        headers = self.sdk["*"] | added | (headers or {})
+        has_signed_chunks = headers.get("x-amz-content-sha256") == SIGNED_CHUNKS
+        trailer = b"x-amz-checksum-crc32:" + crc(data or b"").encode()
+
+        if has_signed_chunks:  # The head needs only the length, so placeholders stand for the signatures.
+            body = signed_chunks(data, trailer, sign=lambda *_: bytes(64))
+        elif "x-amz-trailer" in headers:
+            body = chunked(data, trailer + b"\r\n")
+        else:
+            body = data
         head = self.s3.request_head(method, path, body, headers, **query, **parameters)
-        if is_signed:
-            body = signed_chunks(data, trailer, signer_after(head))
-        return self.exchange(method, head, chunked(body) if "transfer-encoding" in headers else body, status)
+
+        if has_signed_chunks:
+            body = signed_chunks(data, trailer, sign=signer_after(head))
+        if "transfer-encoding" in headers:
+            body = chunked(body)
+        return self.exchange(method, head, body, status)
 
     def presigned_v4(self, method, path, data=None):
         headers, parameters = self.additions("presigned " + method)
@@ -192,12 +221,13 @@ class SdkRequests(S3Test):
                 f"content-length: {len(data or b'')}\r\n\r\n")
         return self.exchange(method, head.encode(), data, 200)
 
-    def expect_download(self, key, data, *more, **query):
-        response = self.send("GetObject", "GET", key, None, *more, **query)
+    def expect_download(self, key, data, headers=None, status=200, **query):
+        response = self.send("GetObject", "GET", key, headers=headers, status=status, **query)
         self.assertTrue(response.body == data, key + " differs")
         self.assertNotIn("content-encoding", response.headers)
         # An SDK verifies any checksum that is not composite, so a range must not have that of the object.
-        if "-" not in (checksum := response.headers.get("x-amz-checksum-crc32", "-")):
+        checksum = response.headers.get("x-amz-checksum-crc32")
+        if checksum is not None and "-" not in checksum:
             self.assertEqual(checksum, crc(data))
 
     def check_objects(self, key):
@@ -205,9 +235,13 @@ class SdkRequests(S3Test):
             self.send("PutObject", "PUT", key, data, METADATA)
             self.expect_download(key, data)
         headers = self.send("HeadObject", "HEAD", key).headers
-        self.assertEqual(headers, headers | METADATA | {"content-length": str(len(VALUE))})
-        self.expect_download(key, VALUE[10:20], {"range": "bytes=10-19"}, 206)
-        self.expect_download(key, VALUE, None, 206, partNumber=1)
+        for name, value in METADATA.items():
+            self.assertEqual(headers.get(name), value)
+        self.assertEqual(headers.get("content-length"), str(len(VALUE)))
+
+        self.expect_download(key, VALUE[10:20], {"range": "bytes=10-19"}, status=206)
+        self.expect_download(key, VALUE, status=206, partNumber=1)
+
         self.send("CopyObject", "PUT", key + "-copy", b"", {"x-amz-copy-source": key[1:]})
         self.assert_object(key + "-copy", VALUE, METADATA)
 
@@ -216,15 +250,21 @@ class SdkRequests(S3Test):
         first = self.send("ListObjectsV2", "GET", bucket, **query)
         second = self.send("ListObjectsV2", "GET", bucket, **query,
                            continuation_token=text(first, "NextContinuationToken"))
-        self.assertEqual([texts(page, "Contents/Key") for page in (first, second)], [["k"], ["k-copy"]])
+        self.assertEqual(texts(first, "Contents/Key"), ["k"])
+        self.assertEqual(texts(second, "Contents/Key"), ["k-copy"])
+
         self.send("DeleteObject", "DELETE", self.bucket + "/k", status=204)
         self.send("DeleteObjects", "POST", bucket, delete_document(["k-copy"]), delete="")
         for key in "/k", "/k-copy":
-            self.assert_s3_error(self.send("GetObject", "GET", self.bucket + key, status=404), 404, "NoSuchKey")
+            response = self.send("GetObject", "GET", self.bucket + key, status=404)
+            self.assert_s3_error(response, 404, "NoSuchKey")
 
     def check_multipart_transfers(self, key):
-        parts, listed = {1: PART, 2: b"end"}, ""
-        upload = text(self.send("CreateMultipartUpload", "POST", key, b"", uploads=""), "UploadId")
+        parts = {1: PART, 2: b"end"}
+        created = self.send("CreateMultipartUpload", "POST", key, b"", uploads="")
+        upload = text(created, "UploadId")
+
+        listed = ""
         for number, part in parts.items():
             response = self.send("UploadPart", "PUT", key, part, uploadId=upload, partNumber=number)
             listed += f"<Part><ETag>{response.headers['etag']}</ETag><PartNumber>{number}</PartNumber>"
@@ -233,7 +273,8 @@ class SdkRequests(S3Test):
             listed += "</Part>"
 
         document = f"<CompleteMultipartUpload>{listed}</CompleteMultipartUpload>".encode()
-        tag = text(self.send("CompleteMultipartUpload", "POST", key, document, uploadId=upload), "ETag")
+        completed = self.send("CompleteMultipartUpload", "POST", key, document, uploadId=upload)
+        tag = text(completed, "ETag")
         for number, part in parts.items():
             self.expect_download(key, part, {"if-match": tag}, 206, partNumber=number)
         self.expect_download(key, b"end", {"if-match": tag, "range": f"bytes={len(PART)}-"}, 206)
@@ -244,10 +285,11 @@ class SdkRequests(S3Test):
                              uploadId=self.begin_multipart(key + "-copy"), partNumber=1)
         self.assertEqual(text(response, "ETag"), etag(PART[10:20]))
 
-    def test_every_sdk(self):
+    def test_the_requests_of_every_sdk_succeed(self):
         self.start_s3_store(*credentials(self), account=ROOT, volumes=1)
-        for name, self.sdk in SDKS.items():
+        for name, sdk in SDKS.items():
             with self.subTest(name):
+                self.sdk = sdk
                 self.bucket = "/" + name
                 # The JavaScript SDK ends the path of a bucket with a slash.
                 bucket = self.bucket + "/" if self.sdk is JAVASCRIPT else self.bucket
@@ -259,4 +301,5 @@ class SdkRequests(S3Test):
 
                 presigned = self.presigned_v2 if name.startswith("boto3") else self.presigned_v4
                 presigned("PUT", self.bucket + "/presigned", VALUE)
-                self.assertTrue(presigned("GET", self.bucket + "/presigned").body == VALUE)
+                download = presigned("GET", self.bucket + "/presigned")
+                self.assertTrue(download.body == VALUE)

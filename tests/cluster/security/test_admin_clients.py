@@ -18,12 +18,14 @@ from waiting import wait_for
 ADMIN = "operator", "the-secret-of-operator"
 PYTHON = {"User-Agent": "MinIO (Linux; x86_64) minio-py/7.2.20"}
 JAVA = {"User-Agent": "MinIO (Linux; amd64) minio-java/8.5.17"}
-ENTITIES, KEYS = "idp/builtin/policy-entities", "list-access-keys-bulk"
+ENTITIES = "idp/builtin/policy-entities"
+KEYS = "list-access-keys-bulk"
 
 
 class ClientsTest(S3Test):
     def options(self):
-        secret, file = Secret().options, file_with("%s %s keys\n%s %s admin\n" % (*ROOT, *ADMIN))
+        secret = Secret().options
+        file = file_with("%s %s keys\n%s %s admin\n" % (*ROOT, *ADMIN))
         return {"volumes": 1, "master_options": ["--credentials", file, *secret], "volume_options": secret}
 
     def check_clients_are_told_apart(self):
@@ -39,13 +41,17 @@ class ClientsTest(S3Test):
         def decided_response():
             response = self.s3.get(PATH + "info")
             return response.status != 503 and response
+
         self.ok(self.s3.put("/minio"))
-        self.assert_s3_error(wait_for("the master knows the bucket", decided_response), 404, "NoSuchKey")
+        response = wait_for("the master knows the bucket", decided_response)
+        self.assert_s3_error(response, 404, "NoSuchKey")
         for name in ("info", "add-service-account", "list-canned-policies"):
             self.ok(self.s3.put(PATH + name, b"an object"))
             self.assert_object(PATH + name, b"an object")
-            self.assertIn("etag", self.ok(self.s3.put(PATH + name, b"an object", PYTHON)).headers)
-            self.assertEqual(self.ok(self.s3.get(PATH + name, PYTHON)).body, b"an object")
+            upload = self.ok(self.s3.put(PATH + name, b"an object", PYTHON))
+            self.assertIn("etag", upload.headers)
+            download = self.ok(self.s3.get(PATH + name, PYTHON))
+            self.assertEqual(download.body, b"an object")
         self.assert_s3_error(self.s3.delete(PATH + "remove-user", accessKey="ann"), 400, "InvalidRequest")
 
         # A MinIO SDK still reaches the admin API, because it signs those requests without a region.
@@ -53,8 +59,8 @@ class ClientsTest(S3Test):
         without_region.region = ""
         self.assertEqual(self.ok(without_region.get(PATH + "info")).body, b"an object")
         for agent in (PYTHON, JAVA):
-            self.assertEqual(json.loads(self.ok(without_region.get(PATH + "info", agent)).body)["mode"],
-                             "online")
+            info = self.ok(without_region.get(PATH + "info", agent))
+            self.assertEqual(json.loads(info.body)["mode"], "online")
             self.ok(without_region.put(PATH + "set-user-status", None, agent, accessKey="ann",
                                        status="enabled"))
         self.ok(without_region.delete(PATH + "remove-user", PYTHON, accessKey="ann"))
@@ -68,15 +74,18 @@ class ClientsTest(S3Test):
 class OneMaster(ClientsTest):
     def setUp(self):
         options = self.options()
-        self.cluster = self.start_s3_store(*options.pop("master_options"), "--s3-domain", "s3.example", account=ROOT,
-                                           **options)
+        master_options = [*options.pop("master_options"), "--s3-domain", "s3.example"]
+        self.cluster = self.start_s3_store(*master_options, account=ROOT, **options)
 
     def test_clients_are_told_apart(self):
         self.check_clients_are_told_apart()
 
-    def test_other_ways_to_name_an_object(self):
+    def test_with_the_bucket_in_the_host_the_path_names_an_object(self):
         by_host = S3(self.s3.port, ROOT, host=self.bucket[1:] + ".s3.example")
+
         self.assert_s3_error(by_host.get(PATH + "info"), 404, "NoSuchKey")
+
+    def test_the_path_names_an_object_if_the_native_api_has_created_the_bucket(self):
         # The native API creates the bucket "minio" just by storing a key in it. mc still reaches the API.
         stored = curl("-u", ":".join(ROOT), "-X", "PUT", "-d", "v", self.cluster.url + PATH + "info")
         self.assertEqual(stored.status, 201)
@@ -86,13 +95,16 @@ class OneMaster(ClientsTest):
         self.ok(self.s3.put(PATH + "add-service-account", b"an object"))
         self.assert_object(PATH + "add-service-account", b"an object")
 
-    def test_listings_and_who_may_see_them(self):
+    def add_bob_and_ann_with_her_service_account_thumbs(self):
         for name in ("bob", "ann"):
             self.ok(call(self.s3, "PUT", "add-user", {"secretKey": ANN[1]}, accessKey=name))
         self.ok(call(self.s3, "PUT", "set-user-or-group-policy", userOrGroup="ann",
                      policyName="readonly,consoleAdmin"))
         self.ok(call(self.s3, "PUT", "add-service-account",
                      {"targetUser": "ann", "accessKey": "thumbs", "secretKey": ANN[1]}))
+
+    def test_the_listings_show_users_policies_and_service_accounts(self):
+        self.add_bob_and_ann_with_her_service_account_thumbs()
 
         def show(command, **query):
             return decrypt(ROOT[1], self.ok(call(self.s3, "GET", command, **query)).body)
@@ -111,14 +123,23 @@ class OneMaster(ClientsTest):
         self.assertEqual(details["parentUser"], "ann")
         self.assertNotIn(ANN[1], json.dumps(details))
 
-        # No other account sees these listings. The admin permission allows only `info`.
-        for account in (None, ADMIN, ANN, ("thumbs", ANN[1]), ("root", "a-wrong-secret")):
+    def test_only_the_keys_permission_shows_the_listings_and_the_admin_permission_shows_info(self):
+        self.add_bob_and_ann_with_her_service_account_thumbs()
+        listings = [(KEYS, {"all": "true"}), (KEYS, {}), (ENTITIES, {}),
+                    ("info-access-key", {"accessKey": "thumbs"})]
+
+        def check(account, status_of_info):
             client = S3(self.s3.port, account)
-            self.expect(call(client, "GET", "info", metrics="false"), 200 if account == ADMIN else 403)
-            for command, query in ((KEYS, {"all": "true"}), (KEYS, {}), (ENTITIES, {}),
-                                   ("info-access-key", {"accessKey": "thumbs"})):
+            self.expect(call(client, "GET", "info", metrics="false"), status_of_info)
+            for command, query in listings:
                 self.expect(call(client, "GET", command, **query), 403)
-                self.expect(client.get(PATH + command, **query), 403)
+                self.expect(client.get(PATH + command, **query), 403)  # This lacks mc's User-Agent.
+
+        check(account=None, status_of_info=403)
+        check(account=ADMIN, status_of_info=200)
+        check(account=ANN, status_of_info=403)
+        check(account=("thumbs", ANN[1]), status_of_info=403)
+        check(account=("root", "a-wrong-secret"), status_of_info=403)
 
 
 class OpenStore(ClientsTest):
@@ -132,14 +153,14 @@ class OpenStore(ClientsTest):
 class SeveralMasters(ClientsTest, MastersTest):
     cluster_class = S3Masters
 
-    def test_through_a_follower(self):
+    def test_a_follower_tells_clients_apart(self):
         cluster = self.new_masters(masters=2, etcds=1, **self.options())
         self.use_new_bucket(cluster.only_follower(), account=ROOT)
         self.check_clients_are_told_apart()
 
 
 class SeveralShards(ClientsTest, ShardsTest):
-    def test_through_every_shard(self):
+    def test_every_shard_tells_clients_apart(self):
         options = self.options()
         first_options = [*options["master_options"], "--s3", str(free_port())]
         store = self.new_store(Guarded, **{**options, "master_options": first_options})

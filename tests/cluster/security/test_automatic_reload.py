@@ -29,7 +29,7 @@ class AutomaticReloadTest(ClusterTest):
     def wait_metric(self, servers, name, value):
         wait_for("%s is %d" % (name, value), lambda: all(metric(server, name) == value for server in servers))
 
-    def test_credentials(self):
+    def test_a_master_reloads_a_complete_credentials_file_and_keeps_its_accounts_until_then(self):
         path = Path(file_with("root pw admin\n"))
         cluster = self.new_cluster(volumes=1, master_options=["--credentials", str(path)])
 
@@ -44,7 +44,7 @@ class AutomaticReloadTest(ClusterTest):
             self.assertEqual(status("app", "/private"), 403)
             file.write(" /app/")
         wait_for("the account may read only its prefix",
-                 lambda: (status("app", "/app/a"), status("app", "/private")) == (404, 403))
+                 lambda: status("app", "/app/a") == 404 and status("app", "/private") == 403)
         self.wait_metric([cluster.master], "credentials_reload_failed", 0)
 
         # A missing file is reported once, and the old accounts stay in force.
@@ -72,7 +72,7 @@ class AutomaticReloadTest(ClusterTest):
         os.chown(path, os.getuid(), os.getgid())  # This changes neither the contents nor the mode.
         wait_for("chown causes a reload", lambda: reloads() == 2)
 
-    def test_certificates(self):
+    def test_servers_reload_a_certificate_as_soon_as_it_matches_its_tls_key(self):
         ca = Authority()
         live = Path(ca.dir, "live")
 
@@ -85,8 +85,10 @@ class AutomaticReloadTest(ClusterTest):
             Path(ca.dir, "next").symlink_to(name)
             Path(ca.dir, "next").rename(live)
 
-        first, second, third = (ca.issue(days=days) for days in (2, 3, 400))
-        publish("first", *first)  # Each of the three is a pair of paths: a certificate and its TLS key.
+        first_cert, first_key = ca.issue(days=2)
+        second_cert, second_key = ca.issue(days=3)
+        third_cert, third_key = ca.issue(days=400)
+        publish("first", first_cert, first_key)
         tls = ["--tls-cert", str(live / "cert"), "--tls-key", str(live / "key"), "--tls-ca", str(live / "ca")]
         cluster = self.new_cluster(volumes=1, master_options=tls, volume_options=tls)
 
@@ -95,25 +97,25 @@ class AutomaticReloadTest(ClusterTest):
                 served = ssl.get_server_certificate(("127.0.0.1", server.port))
                 self.assertEqual(served, Path(cert).read_text())
 
-        self.wait_metric(cluster.servers(), EXPIRY, expiry_of(first[0]))
+        self.wait_metric(cluster.servers(), EXPIRY, expiry_of(first_cert))
 
         # A new certificate without its TLS key is reported, and the old one stays in use.
-        shutil.copy(second[0], live / "cert")
+        shutil.copy(second_cert, live / "cert")
         self.wait_metric(cluster.servers(), "certificate_reload_failed", 1)
         self.assertIn(b"TLS files could not be reloaded", fetch("GET", cluster.url + "/admin/ready").body)
-        self.wait_metric(cluster.servers(), EXPIRY, expiry_of(first[0]))
-        check_served(first[0])
+        self.wait_metric(cluster.servers(), EXPIRY, expiry_of(first_cert))
+        check_served(first_cert)
 
         # It is served once its TLS key follows.
-        shutil.copy(second[1], live / "key")
+        shutil.copy(second_key, live / "key")
         self.wait_metric(cluster.servers(), "certificate_reload_failed", 0)
-        self.wait_metric(cluster.servers(), EXPIRY, expiry_of(second[0]))
-        check_served(second[0])
+        self.wait_metric(cluster.servers(), EXPIRY, expiry_of(second_cert))
+        check_served(second_cert)
 
         # The metric has the earliest expiry, which is first the CA's and then the certificate's.
-        publish("third", *third)  # This certificate outlives its CA.
+        publish("third", third_cert, third_key)  # This certificate outlives its CA.
         self.wait_metric(cluster.servers(), EXPIRY, expiry_of(ca.cert))
-        check_served(third[0])
+        check_served(third_cert)
 
         shutil.copy(Authority().cert, live / "ca")
-        self.wait_metric(cluster.servers(), EXPIRY, expiry_of(third[0]))
+        self.wait_metric(cluster.servers(), EXPIRY, expiry_of(third_cert))

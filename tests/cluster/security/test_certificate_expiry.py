@@ -29,13 +29,15 @@ def replace_certificate(options, age_days):
     clock.shift(-age_days * DAY)
     with mock.patch.dict(os.environ, clock.environment()):
         cert, key = CA.issue(days=90)
-    shutil.copy(cert, options[1])  # This is the value of --tls-cert.
-    shutil.copy(key, options[3])  # This is the value of --tls-key.
+    shutil.copy(cert, options[options.index("--tls-cert") + 1])
+    shutil.copy(key, options[options.index("--tls-key") + 1])
 
 
-def expiry_warning(cluster, *master):
-    return " ".join(problem["problem"] for problem in cluster.admin("/admin/status", *master)["problems"]
-                    if "a TLS certificate expires" in problem["problem"])
+def expiry_warning(cluster, master=None):
+    """Returns what the status of a master says about expiring certificates, or an empty string."""
+    status = cluster.admin("/admin/status", master or cluster.master)
+    problems = [entry["problem"] for entry in status["problems"]]
+    return " ".join(problem for problem in problems if "a TLS certificate expires" in problem)
 
 
 class OneMaster(ClusterTest):
@@ -76,11 +78,14 @@ class SeveralMasters(MastersTest):
     def test_the_leader_names_a_follower(self):
         tls = new_tls_options()
         cluster = self.new_masters(masters=2, volumes=1, master_options=tls, volume_options=tls)
-        follower, old = cluster.followers()[0], new_tls_options()
-        replace_certificate(old, age_days=80)
+        follower = cluster.followers()[0]
+        expiring_tls = new_tls_options()
+        replace_certificate(expiring_tls, age_days=80)
+
+        # Only the follower gets the paths of the expiring certificate and its TLS key.
         follower.stop()
-        # Only the follower gets the paths of the old certificate and its TLS key.
-        follower.argv = [dict(zip(tls, old)).get(word, word) for word in follower.argv]
+        replacements = dict(zip(tls, expiring_tls))
+        follower.argv = [replacements.get(word, word) for word in follower.argv]
         follower.start()
 
         ending = "is needed for the master on " + follower.address
