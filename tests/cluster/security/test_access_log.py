@@ -39,17 +39,20 @@ class AccessLog(LifecycleTest, ShardsTest):
         self.addCleanup(shutil.rmtree, top)
         return pathlib.Path(top, "log"), ["--access-log", what, "--access-log-dir", top + "/log"]
 
-    def test_every_kind_of_change(self):
+    def test_every_kind_of_change_is_logged_with_its_sender_and_without_secrets(self):
+        """This is one test, because its last checks must cover the lines of all kinds of request."""
         log, options = self.log_options()
         secret = Secret().options
-        cluster = self.start_s3_store(*options, *credentials(self), *secret, *SHORT_DAY, account=ROOT, volumes=1,
-                                      volume_options=secret)
-        bucket, url, root = self.bucket, cluster.master.url, basic(ROOT)
+        cluster = self.start_s3_store(*options, *credentials(self), *secret, *SHORT_DAY, account=ROOT,
+                                      volumes=1, volume_options=secret)
+        bucket = self.bucket
+        url = cluster.master.url
+        root = basic(ROOT)
         reader = endpoint_of(cluster.master, account=READER)
 
-        def logged(operation, name=None, file="changes", **fields):
-            """Waits for such a line in the file, and returns it."""
-            return await_line(log, file, operation=operation, object=name, **fields)
+        def logged(operation, name=None, series="changes", **members):
+            """Waits for such a line about the object `name`, and returns it."""
+            return await_line(log, series, operation=operation, object=name, **members)
 
         # A line has exactly these members, and an object's name cannot inject others.
         name = 'a"}\n{"access_key":"é\\'
@@ -61,27 +64,35 @@ class AccessLog(LifecycleTest, ShardsTest):
                                 "object": name, "version": None, "status": 200, "bytes": 5,
                                 "request_id": response.headers["x-amz-request-id"]})
 
-        # Native requests and those of the console are logged. Refusals go to the other file.
+        # Native changes are logged, but the successful read is not, as the end of the test checks.
         self.expect(fetch("PUT", url + "/top", b"abc", root), 201)
-        self.ok(fetch("GET", url + "/top", None, root))
-        # This forged ticket claims to be root's, so its line must have no access key.
+        logged("PutObject", "top", bucket=None, access_key="root", bytes=3)
+        self.ok(fetch("GET", url + "/top", headers=root))
+
+        # Refusals go to the other series. This forged ticket claims to be root's, but must name nobody.
         self.expect(fetch("GET", url + "/top?larder-ticket=for.root&larder-ticket=1.abc"), 403)
-        self.expect(fetch("DELETE", url + "/top", None, basic(READER)), 403)
+        logged("GetObject", "top", series="other", access_key=None, status=403)
+        self.expect(fetch("DELETE", url + "/top", headers=basic(READER)), 403)
+        logged("DeleteObject", "top", series="other", access_key="reader", status=403)
+
+        # A change in the console names the user who has logged in.
         with Console(cluster, "--login", *secret) as console:
             self.expect(User(console, *ROOT).post("/delete", key="/top"), 303)
-        self.assertLess(fetch("POST", url + "/admin/repair", b"", root).status, 300)
-        logged("PutObject", "top", bucket=None, access_key="root", bytes=3)
-        logged("GetObject", "top", "other", access_key=None, status=403)
-        logged("DeleteObject", "top", "other", access_key="reader", status=403)
         line = logged("DeleteObject", "top", access_key="root")
         # "client" is the browser's address, and "via" is that of the console.
         self.assertNotEqual(line["client"], line["via"])
 
-        # An administrative change names the volume that it affects.
-        volume = cluster.volumes[0].address
-        self.assertLess(fetch("POST", url + "/admin/drain?stop", volume.encode(), root).status, 300)
-        self.assertRegex(logged("POST /admin/drain", access_key="root")["detail"], rf"^\S+ {volume}$")
+        # Administrative changes are logged, and name the volume that they affect.
+        repair = fetch("POST", url + "/admin/repair", b"", root)
+        self.assertLess(repair.status, 300)
         logged("POST /admin/repair", access_key="root")
+
+        volume = cluster.volumes[0].address
+        drain = fetch("POST", url + "/admin/drain?stop", volume.encode(), root)
+        self.assertLess(drain.status, 300)
+        line = logged("POST /admin/drain", access_key="root")
+        self.assertRegex(line["detail"], rf"^\S+ {volume}$")
+
         for query, event in (("", "unchanged"), ("?weight=2", "zoning-changed")):
             self.ok(fetch("POST", url + "/admin/add-volume" + query, volume.encode(), root))
             logged("POST /admin/add-volume", access_key="root", detail=f"{event} {volume}")
@@ -95,9 +106,10 @@ class AccessLog(LifecycleTest, ShardsTest):
         self.expect(self.s3.delete(bucket + "/v", versionId=version), 204)
         logged("PutBucketVersioning", bucket=bucket[1:])
         logged("PutObject", "v", version=version)
-        logged("DeleteObject", "v", "other", access_key="reader", status=403)
-        for key in "vw":
-            self.assertRegex(logged("DeleteObject", key, access_key="root", status=204)["version"], r"^\d+d$")
+        logged("DeleteObject", "v", series="other", access_key="reader", status=403)
+        for name in "v", "w":
+            line = logged("DeleteObject", name, access_key="root", status=204)
+            self.assertRegex(line["version"], r"^\d+d$")
         logged("DeleteObjectVersion", "v", version=version)
 
         # A lifecycle rule appears as the sender of its deletions.
@@ -146,25 +158,28 @@ class AccessLog(LifecycleTest, ShardsTest):
         await_line(log, "other", operation="GetObject", status=302, **sender)
         await_line(log, "changes", operation="DeleteObjectVersion", status=204, **sender)
         await_line(first_log, "changes", operation="DeleteObject", status=204, **sender)
-        self.assertEqual({line["operation"] for line in lines(log, "changes") + lines(first_log, "changes")
-                          if line["access_key"] != "root"}, {"PUT /admin/shards"})  # This is the join.
+        changes = lines(log, "changes") + lines(first_log, "changes")
+        not_by_root = {line["operation"] for line in changes if line["access_key"] != "root"}
+        self.assertEqual(not_by_root, {"PUT /admin/shards"})  # This is the join.
 
-    def test_deletions_that_find_nothing(self):
+    def test_a_deletion_that_finds_nothing_is_logged_as_absent(self):
         log, options = self.log_options()
         store = self.new_store(**with_endpoint(*options, volumes=1))
         self.use_new_bucket(store.master)
         other = store.join(["--s3", str(free_port())])
-        local, remote = (store.key_of(master, self.bucket + "/k") for master in (store.master, other))
+        local = store.key_of(store.master, self.bucket + "/k")
+        remote = store.key_of(other, self.bucket + "/k")
 
         def delete_singly(key, version=None):
-            return self.expect(self.s3.delete(key, **({"versionId": version} if version else {})), 204)
+            query = {"versionId": version} if version else {}
+            return self.expect(self.s3.delete(key, **query), 204)
 
         def delete_in_a_batch(key, version=None):
             named = f"<VersionId>{version}</VersionId>" if version else ""
             body = f"<Delete><Object><Key>{key.rpartition('/')[2]}</Key>{named}</Object></Delete>"
             return self.ok(self.s3.post(self.bucket, body.encode(), delete=""))
 
-        expected = []
+        expected = []  # It gets each request's ID, and the member "absent" that its line must have.
 
         def delete_twice(delete, *target):
             """Only the log's line for the second request may say that the object was absent."""
@@ -190,8 +205,10 @@ class AccessLog(LifecycleTest, ShardsTest):
         for state in "Enabled", "Suspended":
             self.versioning(state)
             delete_twice(delete_singly, local)
-        self.assertEqual([(request, await_line(log, "changes", request_id=request, status=204).get("absent"))
-                          for request, _ in expected], expected)
+
+        for request_id, absent in expected:
+            line = await_line(log, "changes", request_id=request_id, status=204)
+            self.assertEqual(line.get("absent"), absent, line)
 
     def test_the_manual_shows_the_members_of_a_line(self):
         log, options = self.log_options()
@@ -199,7 +216,8 @@ class AccessLog(LifecycleTest, ShardsTest):
         self.ok(self.s3.put(self.bucket + "/cat.jpg", b"meow"))
         self.expect(self.s3.delete(self.bucket + "/cat.jpg"), 204)
         sample = json.loads(re.search(r"```text\n(.*?)```", PAGE.read_text(), re.S)[1])
-        self.assertEqual(list(await_line(log, "changes", operation=sample["operation"])), list(sample))
+        line = await_line(log, "changes", operation=sample["operation"])
+        self.assertEqual(list(line), list(sample))  # The members have the same names and order.
 
     def test_the_manual_ships_the_log_to_syslog(self):
         log, options = self.log_options()
@@ -210,9 +228,11 @@ class AccessLog(LifecycleTest, ShardsTest):
         with socket.create_server(("127.0.0.1", 0)) as server:
             server.settimeout(60 * SLOW)
             recipe = re.findall(r"```sh\n(.*?)```", PAGE.read_text(), re.S)[-1]
-            recipe = recipe.replace("514", str(server.getsockname()[1])).replace("HOST", "127.0.0.1")
-            shell = subprocess.Popen(["sh", "-c", recipe.replace("DIR/access-log", str(log))],
-                                     start_new_session=True)
+            recipe = recipe.replace("514", str(server.getsockname()[1]))  # 514 is the port of syslog.
+            recipe = recipe.replace("HOST", "127.0.0.1")
+            recipe = recipe.replace("DIR/access-log", str(log))
+            # The command never ends, so run_command() cannot run it.
+            shell = subprocess.Popen(["sh", "-c", recipe], start_new_session=True)
             self.addCleanup(shell.wait)
             self.addCleanup(os.killpg, shell.pid, signal.SIGKILL)
             with server.accept()[0] as connection, connection.makefile() as received:
@@ -220,9 +240,9 @@ class AccessLog(LifecycleTest, ShardsTest):
                 self.ok(self.s3.put(self.bucket + "/" + "x" * 900, b""))
                 self.assertRegex(next(line for line in received if "PutObject" in line), r"x{900}.*}$")
 
-    def test_a_flood_and_a_failing_disk(self):
+    def test_a_flood_of_refusals_displaces_no_change(self):
         log, options = self.log_options()
-        cluster = self.start_s3_store(*options, "--access-log-size", "128KiB", volumes=1)
+        self.start_s3_store(*options, "--access-log-size", "128KiB", volumes=1)
         long_key = self.bucket + "/" + "x" * 900
         await_line(log, "changes", operation="CreateBucket")
 
@@ -234,6 +254,11 @@ class AccessLog(LifecycleTest, ShardsTest):
         await_line(log, "other", object="last")
         self.assertEqual(len(list(log.glob("other*"))), 4)
         self.assertLessEqual(sum(path.stat().st_size for path in log.glob("other*")), 64 << 10)
+        await_line(log, "changes", operation="CreateBucket")
+
+    def test_a_failing_or_hanging_disk_costs_lines_but_delays_no_request(self):
+        log, options = self.log_options()
+        cluster = self.start_s3_store(*options, "--access-log-size", "128KiB", volumes=1)
         await_line(log, "changes", operation="CreateBucket")
 
         # A file that cannot be opened costs lines, and the gap is marked.
@@ -262,7 +287,7 @@ class AccessLog(LifecycleTest, ShardsTest):
         self.ok(self.s3.put(self.bucket + "/served", b""))
 
     @no_stalls
-    def test_a_copy_that_fails_after_its_early_200(self):
+    def test_a_copy_that_fails_after_its_early_200_is_logged_as_a_failure(self):
         log, options = self.log_options()
         cluster = self.start_s3_store(*options, volumes=1)
         self.ok(self.s3.put(self.bucket + "/source", b"value"))
@@ -272,12 +297,17 @@ class AccessLog(LifecycleTest, ShardsTest):
         cluster.volumes[0].pause()
         with self.s3.begin("PUT", self.bucket + "/copy", None,
                            {"x-amz-copy-source": self.bucket + "/source"}) as copy:
-            self.assertEqual(copy.head()[0], 200)
+            status, *_ = copy.head()
+            self.assertEqual(status, 200)
             cluster.volumes[0].kill()
-            self.assertGreaterEqual(await_line(log, "", object="copy")["status"], 500)
+            line = await_line(log, "", object="copy")
+            self.assertGreaterEqual(line["status"], 500)
         self.assertNotIn("copy", [line["object"] for line in lines(log, "changes")])
 
-        # The addition of a new volume is logged with its address.
+    def test_the_addition_of_a_volume_is_logged_with_its_address(self):
+        log, options = self.log_options()
+        cluster = self.start_s3_store(*options, volumes=1)
+
         added = cluster.new_volume().address
         self.ok(fetch("POST", cluster.master.url + "/admin/add-volume", added.encode()))
         await_line(log, "changes", operation="POST /admin/add-volume", detail="added " + added)
