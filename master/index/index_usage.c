@@ -172,7 +172,7 @@ static enum status count_kind(struct count *count, struct index *index, const ch
 
 enum status index_count_usage(struct index *index, const char *bucket, const atomic_bool *stop)
 {
-    static const char *const kinds[] = {"", KEY_HISTORY, LEDGER_PARTS};
+    static const char *const kinds[] = {"", KEY_HISTORY, KEY_PARTS};
     struct count count = {.bucket = bucket, .stop = stop};
     uint64_t sequence;
 

@@ -20,7 +20,7 @@ struct ledger {
 
 bool ledger_is_part(const char *key, size_t len)
 {
-    return len > strlen(LEDGER_PARTS) && !memcmp(key, LEDGER_PARTS "/", strlen(LEDGER_PARTS "/"));
+    return len > strlen(KEY_PARTS) && !memcmp(key, KEY_PARTS "/", strlen(KEY_PARTS "/"));
 }
 
 bool ledger_bucket_of(const char *key, size_t len, char bucket[KEY_BUCKET_MAX + 1])
@@ -29,8 +29,8 @@ bool ledger_bucket_of(const char *key, size_t len, char bucket[KEY_BUCKET_MAX + 
      * count for no bucket. */
     struct version_parts object = {.key = key, .len = len};
     if (ledger_is_part(key, len)) {
-        object.key += strlen(LEDGER_PARTS);
-        object.len -= strlen(LEDGER_PARTS);
+        object.key += strlen(KEY_PARTS);
+        object.len -= strlen(KEY_PARTS);
     } else if (key_is_admin(key, len) &&
                (!version_key_split(key, len, &object) || object.id.kind == VERSION_SIDECAR)) {
         return false;

@@ -18,8 +18,6 @@
 #include "common/base/attr.h"
 #include "common/format/objects/key.h"
 
-#define LEDGER_PARTS KEY_INTERNAL "p" /* The prefix of the keys of parts (s3/names.h). */
-
 struct ledger;
 
 /* Bytes on this shard, or a change in them. */

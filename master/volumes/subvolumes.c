@@ -13,6 +13,7 @@
 #include <string.h>
 
 #include "common/base/log.h"
+#include "common/base/text.h"
 #include "common/format/objects/key.h"
 #include "common/format/objects/record.h"
 #include "common/format/placement/placement.h"
@@ -48,6 +49,14 @@ static enum status rule_out(struct numbers *numbers, const struct volumes *volum
             numbers->left--;
         }
     return st;
+}
+
+/* An open multipart upload and its parts are placed by the key of the object that they will become,
+ * so their locations say nothing about their own keys. */
+static bool is_placed_by_another_key(const struct index_cursor *cursor)
+{
+    return text_begins_with(cursor->key, cursor->key_len, KEY_UPLOADS) ||
+           text_begins_with(cursor->key, cursor->key_len, KEY_PARTS);
 }
 
 /* Rules out the numbers that conflict with one record. A corrupt record is skipped, because other
@@ -98,10 +107,14 @@ enum status subvolumes_check(struct index *index, struct volumes *volumes, unsig
     memset(numbers.possible, true, sizeof numbers.possible);
 
     index_cursor_begin(&cursor, index, "/", 1, NULL);
-    for (unsigned keys = 0; !st && numbers.left && index_cursor_next(&cursor); keys++) {
+    for (unsigned keys = 0; !st && numbers.left && index_cursor_next(&cursor);) {
         if (keys >= SAMPLE_KEYS && numbers.possible[subvolumes])
             break;
+        if (is_placed_by_another_key(&cursor))
+            continue;
+
         st = check_record(&numbers, volumes, &cursor);
+        keys++;
     }
     enum status end = index_cursor_end(&cursor);
     if (st || end == ST_NO_MEMORY)

@@ -37,6 +37,7 @@ static inline bool key_is_admin(const char *bytes, size_t len)
  * like other keys, but clients can neither see nor change them. */
 #define KEY_INTERNAL "/admin/s3/"
 #define KEY_UPLOADS  KEY_INTERNAL "u" /* The prefix of the keys of open multipart uploads. */
+#define KEY_PARTS    KEY_INTERNAL "p" /* The prefix of the keys of their parts. */
 bool key_is_internal(const char *bytes, size_t len) MUST_CHECK;
 
 /* Compares two byte strings in the order of the index. The result has the same meaning as that of
