@@ -9,23 +9,30 @@ from command_runner import run_command
 from harness import ClusterTest, fetch, file_path
 from waiting import wait_for, wait_for_log
 
-FIRST, SECOND = "/bkt/012885G", "/bkt/012885a"  # The paths of their files differ only in case.
+# The paths of these keys' files differ only in case.
+FIRST = "/bkt/012885G"
+SECOND = "/bkt/012885a"
 REASON = "ignores the case of letters"
+MIB = 1 << 20
 
 
 @unittest.skipUnless(can_mount() and os.path.exists("/dev/fuse") and shutil.which("mkfs.exfat")
                      and shutil.which("mount.exfat-fuse"), "needs root, loop devices, FUSE and exFAT")
 class LetterCase(ClusterTest):
+    """In each test, a new exFAT file system is mounted on the directory `self.exfat`."""
+
     def setUp(self):
         super().setUp()
         self.assertEqual(file_path(FIRST).lower(), file_path(SECOND).lower())
 
         folder = tempfile.mkdtemp()
         self.addCleanup(shutil.rmtree, folder)
-        self.exfat, image = folder + "/disk", folder + "/image"
+        self.exfat = folder + "/disk"
         os.mkdir(self.exfat)
+        image = folder + "/image"
         with open(image, "wb") as file:
-            file.truncate(64 << 20)
+            file.truncate(64 * MIB)
+
         self.assertTrue(works("mkfs.exfat", image))
         device = run_command("losetup", "-f", "--show", image).stdout.strip()
         self.addCleanup(works, "losetup", "-d", device)
@@ -34,13 +41,17 @@ class LetterCase(ClusterTest):
 
     def test_a_new_directory_is_refused(self):
         volume = self.new_cluster(volumes=0, start=False).new_volume(start=False, directory=self.exfat)
+
         for _ in range(2):  # The first attempt must not leave anything that lets the second succeed.
-            self.assertIn(REASON, run_command(*volume.argv, exit_status=1).stderr)
+            refusal = run_command(*volume.argv, exit_status=1)
+            self.assertIn(REASON, refusal.stderr)
 
     def test_a_new_disk_is_refused(self):
         volume = self.new_cluster(volumes=0, start=False).new_volume()
         os.symlink(self.exfat, volume.dir + "/sv00")
+
         self.expect(fetch("PUT", volume.url + "/sv00" + file_path(FIRST), b"first"), 503)
+
         wait_for("the disk is missing",
                  lambda: b'"missing"' in fetch("GET", volume.url + "/admin/health").body)
         wait_for_log(volume, REASON)
@@ -67,24 +78,27 @@ class LetterCase(ClusterTest):
         self.expect(store.get(SECOND), 404)
         store.wait_idle()  # The master has removed what the failed PUT may have left.
         self.assertEqual(self.expect(store.get(FIRST), 200).body, b"first")
+
+        # The second key can be written after the first is deleted. soon() repeats a request that gets 409.
         self.expect(store.delete(FIRST), 204)
         self.soon(lambda: store.put(SECOND, "second"), 201)
         self.assertEqual(self.expect(store.get(SECOND), 200).body, b"second")
 
     def test_existing_files_are_found_only_by_their_exact_names(self):
-        files = {"/3e/7f/Name": "/3e/7f/nAME", "/3e/7f/Dir/name": "/3e/7f/dIR/name"}
-        for path in files:
+        in_other_case = {"/3e/7f/Name": "/3e/7f/nAME", "/3e/7f/Dir/name": "/3e/7f/dIR/name"}
+        for path in in_other_case:
             os.makedirs(os.path.dirname(self.exfat + path), exist_ok=True)
             with open(self.exfat + path, "w") as file:
                 file.write(path)
         volume = self.new_cluster(volumes=0, start=False).new_volume(directory=self.exfat)
 
-        # A name that differs only in case can neither read, delete nor overwrite the file.
-        for disk in ("", "/sv00"):
-            url = volume.url + disk
-            for path, other in files.items():
-                # The files exist at the top (204), but are new in the subvolume sv00 (201).
-                self.expect(fetch("PUT", url + path, path.encode()), 201 if disk else 204)
+        # A PUT replaces the files at the top of the volume (204), but creates them in a subvolume (201).
+        put_statuses = {volume.url: 204, volume.url + "/sv00": 201}
+        for url, put_status in put_statuses.items():
+            for path, other in in_other_case.items():
+                self.expect(fetch("PUT", url + path, path.encode()), put_status)
+
+                # A name that differs only in case can neither read, delete nor overwrite the file.
                 for method in "GET", "HEAD", "DELETE", "UNLINK":
                     self.expect(fetch(method, url + other), 404)
                 self.expect(fetch("PUT", url + other, b"other"), 409)

@@ -3,8 +3,8 @@
 A "disk" here is a subvolume, which is a directory of a volume such as sv00. The census is the master's count
 of the keys by their number of available replicas, and "below" counts the under-replicated keys.
 
-The module `replicas` reads the disks without larder. short() returns the keys that have too few intact files,
-and confirm() checks that the status is healthy and that the disks agree. wait_recorded() waits until the
+The module `replicas` reads the disks without larder. Its under_replicated() returns the keys that have too
+few intact files, and assert_healthy() checks both the status and the disks. wait_recorded() waits until the
 indexes know the identity of every disk, without which a master could not notice a replacement.
 """
 import glob
@@ -21,14 +21,20 @@ from shards import ShardsTest
 from timing import races, racing
 from waiting import wait_for, wait_for_log
 
+NO_FREE_SPACE = ["--reserve", "1000TiB"]  # No disk is this large, so the volume accepts no replica.
 
-def replace_disk(volume, disk):
-    """Stops the volume, and leaves it stopped with an empty disk. As in the manual's procedure, this also
-    deletes the volume's record of the ID that the disk must have."""
+
+def stop_and_replace_disk(volume, disk):
+    """Leaves the volume stopped with an empty disk. As in the manual's procedure, this also deletes the
+    volume's record of the ID that the disk must have."""
     volume.stop()
-    os.remove("%s/.larder/subvolumes/%s" % (volume.dir, disk))
-    shutil.rmtree("%s/%s" % (volume.dir, disk))
-    os.mkdir("%s/%s" % (volume.dir, disk))
+    os.remove(f"{volume.dir}/.larder/subvolumes/{disk}")
+    shutil.rmtree(f"{volume.dir}/{disk}")
+    os.mkdir(f"{volume.dir}/{disk}")
+
+
+def remove_last_options(volume, options):
+    volume.argv = volume.argv[:-len(options)]
 
 
 def status_text(cluster):
@@ -53,15 +59,17 @@ class ReplacedTest(ClusterTest):
 
         # The disk is replaced while the master is down.
         cluster.master.kill()
-        replace_disk(cluster.volumes[0], "sv00")
+        stop_and_replace_disk(cluster.volumes[0], "sv00")
         cluster.volumes[0].start()
         self.assertTrue(replicas.under_replicated(cluster, objects))
+
         cluster.start_master()
+
         wait_for("the disk is refilled", lambda: not replicas.under_replicated(cluster, objects), every=0.1)
         self.assertIn("disk=sv00 event=disk-replaced", cluster.master.log_text())
 
     @races  # The commands must wait for the repair themselves.
-    def test_a_disk_is_replaced_while_the_index_is_restored(self):
+    def test_a_disk_that_is_lost_together_with_the_index_is_refilled(self):
         cluster = self.new_cluster(volumes=3, subvolumes=2)
         objects = replicas.fill(cluster)
         cluster.run_larder("backup", cluster.path("backup"))
@@ -69,7 +77,7 @@ class ReplacedTest(ClusterTest):
         # The index and a disk are lost at the same time.
         cluster.master.stop()
         shutil.rmtree(cluster.path("index"))
-        replace_disk(cluster.volumes[0], "sv00")
+        stop_and_replace_disk(cluster.volumes[0], "sv00")
         cluster.volumes[0].start()
         self.assertTrue(replicas.under_replicated(cluster, objects))
 
@@ -88,8 +96,8 @@ class ReplacedTest(ClusterTest):
 
         # The repair cannot refill the new disk, and says so.
         volume = cluster.volumes[0]
-        replace_disk(volume, "sv01")
-        volume.argv += ["--reserve", "1000TiB"]
+        stop_and_replace_disk(volume, "sv01")
+        volume.argv += NO_FREE_SPACE
         volume.start()
         missing = len(replicas.under_replicated(cluster, objects))
         wait_for_log(cluster.master, "event=disk-replaced")
@@ -105,29 +113,33 @@ class ReplacedTest(ClusterTest):
         wait_for_under_replicated(cluster, missing)
         self.assertEqual(replicas.metric(cluster.master, "larder_keys_below"), missing)
         with Console(cluster) as console:
-            console.wait_for_text("%d of %d objects have fewer than 3 available replicas" % (missing, len(objects)))
+            console.wait_for_text(f"{missing} of {len(objects)} objects have fewer than 3 available replicas")
             self.assertNotIn("is safe", console.text())
 
         # The repair finishes once the disk has space.
         volume.stop()
-        del volume.argv[-2:]
+        remove_last_options(volume, NO_FREE_SPACE)
         with racing():  # The command must wait for the repair itself.
             volume.start()
         cluster.run_larder("repair", "--wait")
         replicas.assert_healthy(cluster, objects)
 
-    def test_objects_that_lost_their_only_replica(self):
+    def test_objects_that_lost_their_only_replica_are_reported_as_lost(self):
         cluster = self.new_cluster(volumes=1, subvolumes=2)
         objects = replicas.fill(cluster)
         wait_for_under_replicated(cluster, 0)
-        replace_disk(cluster.volumes[0], "sv01")
+
+        stop_and_replace_disk(cluster.volumes[0], "sv01")
         cluster.volumes[0].start()
+
         lost = len(replicas.under_replicated(cluster, objects))
-        # "copies" has the numbers of keys with no replica and with one.
-        self.assertEqual(wait_for_under_replicated(cluster, lost)["copies"], [lost, len(objects) - lost])
+        census = wait_for_under_replicated(cluster, lost)
+        with_no_replica, with_one_replica = census["copies"]
+        self.assertEqual(with_no_replica, lost)
+        self.assertEqual(with_one_replica, len(objects) - lost)
         self.assertIn("lost with a disk", cluster.run_larder("status", exit_status=1).stdout)
 
-    def test_a_volume_that_comes_back_empty(self):
+    def test_the_replicas_of_a_volume_that_comes_back_empty_are_recreated(self):
         cluster = self.new_cluster(volumes=3, replicas=2, subvolumes=2)
         objects = replicas.fill(cluster)
         cluster.volumes[0].kill()
@@ -145,13 +157,13 @@ class ReplacedWithShardsTest(ShardsTest):
         second = cluster.shards[1]
         replicas.wait_recorded(cluster, cluster.shards)
         second.kill()
-        replace_disk(cluster.volumes[0], "sv00")
+        stop_and_replace_disk(cluster.volumes[0], "sv00")
         cluster.volumes[0].start()
 
         # The first shard repairs its own keys, but the store is not yet healthy.
-        own = set(cluster.own_keys(cluster.master))
+        keys_of_first = set(cluster.own_keys(cluster.master))
         wait_for("the first shard has copied its replicas",
-                 lambda: not own & set(replicas.under_replicated(cluster, objects)), every=0.1)
+                 lambda: keys_of_first.isdisjoint(replicas.under_replicated(cluster, objects)), every=0.1)
         self.assertTrue(replicas.under_replicated(cluster, objects))
         cluster.run_larder("status", exit_status=1)
 
@@ -167,13 +179,14 @@ class ReplacedWithMastersTest(MastersTest):
     def test_a_new_leader_finishes_the_repair(self):
         cluster = self.new_masters(masters=2, volumes=3, subvolumes=2)
         objects = replicas.fill(cluster)
-        leader, follower = cluster.writer(), cluster.followers()[0]
+        leader = cluster.writer()
+        follower = cluster.followers()[0]
         replicas.wait_recorded(cluster, cluster.masters)
 
         # The new disk is too full to be refilled, and both masters count the missing replicas.
         volume = cluster.volumes[0]
-        replace_disk(volume, "sv01")
-        volume.argv += ["--reserve", "1000TiB"]
+        stop_and_replace_disk(volume, "sv01")
+        volume.argv += NO_FREE_SPACE
         volume.start()
         missing = len(replicas.under_replicated(cluster, objects))
         for master in (leader, follower):
@@ -183,7 +196,7 @@ class ReplacedWithMastersTest(MastersTest):
         # The disk gets space only after the leader has stopped.
         leader.stop()
         volume.stop()
-        del volume.argv[-2:]
+        remove_last_options(volume, NO_FREE_SPACE)
         volume.start()
         self.assertIs(cluster.writer(), follower)
         leader.start()
@@ -206,22 +219,25 @@ class ReplacedWithMastersTest(MastersTest):
     def test_a_follower_remembers_the_disks_across_a_restart(self):
         cluster = self.new_masters(masters=2, etcds=1, volumes=3, subvolumes=2)
         objects = replicas.fill(cluster)
-        leader, follower = cluster.writer(), cluster.followers()[0]
+        leader = cluster.writer()
+        follower = cluster.followers()[0]
         replicas.wait_recorded(cluster, [follower])
 
         # The disk is replaced while both masters are down.
         follower.kill()
         leader.stop()
-        replace_disk(cluster.volumes[0], "sv01")
+        stop_and_replace_disk(cluster.volumes[0], "sv01")
         cluster.volumes[0].start()
         self.assertTrue(replicas.under_replicated(cluster, objects))
+
         follower.start()
+
         wait_for("the disk is refilled", lambda: not replicas.under_replicated(cluster, objects), every=0.1)
         self.assertIn("disk=sv01 event=disk-replaced", follower.log_text())
 
 
 class CorruptTest(ClusterTest):
-    def test_an_object_without_an_intact_replica(self):
+    def test_an_object_without_an_intact_replica_is_reported_as_unreadable(self):
         cluster = self.new_cluster(volumes=3, subvolumes=2)
         data = os.urandom(200)
         self.assertEqual(cluster.put("/object", data).status, 201)
@@ -253,8 +269,9 @@ class DownTest(ClusterTest):
         replicas.fill(cluster)
         volume = cluster.volumes[0]
         volume.stop()
-        for old, new in (("sv00", "swap"), ("sv01", "sv00"), ("swap", "sv01")):
-            os.rename(volume.dir + "/" + old, volume.dir + "/" + new)
+        os.rename(volume.dir + "/sv00", volume.dir + "/swap")
+        os.rename(volume.dir + "/sv01", volume.dir + "/sv00")
+        os.rename(volume.dir + "/swap", volume.dir + "/sv01")
         volume.start()
 
         wait_for("the status names the disks", lambda: "2 disks are down" in status_text(cluster))
@@ -270,18 +287,24 @@ class DownTest(ClusterTest):
         cause = "writes are refused: fewer than half of the volumes"
         wait_for("the status begins with the cause", lambda: status_text(cluster).startswith(cause))
 
-    def test_one_disk_is_down(self):
+    def test_a_working_disk_cannot_be_given_up(self):
+        cluster = self.new_cluster(volumes=3, subvolumes=2)
+        replicas.fill(cluster)
+        disk = cluster.volumes[0].address + "/sv01"
+
+        refusal = cluster.run_larder("remove-volume", "--lost", disk, exit_status=1)
+
+        self.assertIn("unmount it first", refusal.stderr)
+
+    def test_a_failed_disk_is_reported_and_can_be_given_up(self):
         cluster = self.new_cluster(volumes=3, subvolumes=2)
         objects = replicas.fill(cluster)
         volume = cluster.volumes[0]
         disk = volume.address + "/sv01"
 
-        # A disk cannot be given up while it works.
-        self.assertIn("unmount it first",
-                      cluster.run_larder("remove-volume", "--lost", disk, exit_status=1).stderr)
+        os.rename(volume.dir + "/sv01", cluster.path("failed"))
 
         # The repair and the status count the missing replicas, and advise giving up only the disk.
-        os.rename(volume.dir + "/sv01", cluster.path("failed"))
         missing = len(replicas.under_replicated(cluster, objects))
         wait_for_under_replicated(cluster, missing)
         sentence = "%d of %d objects have fewer than 3 available replicas" % (missing, len(objects))
@@ -294,8 +317,10 @@ class DownTest(ClusterTest):
             self.assertNotIn("--lost HOST:PORT'", text)
 
         # The failed disk can be given up, but only with --lost.
-        self.assertIn("--lost", cluster.run_larder("remove-volume", disk, exit_status=1).stderr)
-        self.assertIn("or add a volume", cluster.run_larder("remove-volume", "--lost", disk).stdout)
+        refusal = cluster.run_larder("remove-volume", disk, exit_status=1)
+        self.assertIn("--lost", refusal.stderr)
+        removal = cluster.run_larder("remove-volume", "--lost", disk)
+        self.assertIn("or add a volume", removal.stdout)
 
 
 class RemovedTest(ClusterTest):
@@ -304,9 +329,9 @@ class RemovedTest(ClusterTest):
         volume = cluster.new_volume(options=["--master", cluster.master.address])
 
         def is_listed():
-            return volume.address in [volume["name"] for volume in cluster.admin("/admin/volumes")["volumes"]]
+            return volume.address in [entry["name"] for entry in cluster.admin("/admin/volumes")["volumes"]]
 
-        def register():
+        def restart_to_register():
             """A volume registers when it starts, just as it does every minute."""
             volume.stop()
             # The volume logs " base=" for an accepted and for a refused registration.
@@ -319,19 +344,20 @@ class RemovedTest(ClusterTest):
         cluster.run_larder("remove-volume", volume.address)
 
         # The master refuses its registration, also after a restart.
-        register()
+        restart_to_register()
         self.assertFalse(is_listed())
         self.assertRegex(volume.log_text(), "was removed from the store.*larder add-volume " + volume.address)
         cluster.master.stop()
         cluster.start_master()
-        register()
+        restart_to_register()
         self.assertFalse(is_listed())
 
         # Only add-volume lets it in again.
         cluster.run_larder("add-volume", volume.address)
-        register()
+        restart_to_register()
         self.assertTrue(is_listed())
-        self.assertIn("result=registered", volume.log_text().rsplit("was removed", 1)[1])
+        _, log_after_last_refusal = volume.log_text().rsplit("was removed", 1)
+        self.assertIn("result=registered", log_after_last_refusal)
 
 
 if __name__ == "__main__":

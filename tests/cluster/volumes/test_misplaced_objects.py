@@ -44,7 +44,7 @@ class KeepingTest(ClusterTest):
         self.wait_for_reason(store, "belongs to store")
         self.expect(fetch("PUT", store.url + "/x/y", b"mine"), 503)
 
-    def test_lost_volume_returns_elsewhere(self):
+    def test_a_lost_volume_that_returns_under_another_address_keeps_its_objects(self):
         """The audit must not remove the last replica of a key as an unknown file."""
         store = self.new_cluster(volumes=2, replicas=1, master_options=QUICK_CLEANUP)
         self.expect(store.put("/a/b", b"value"), 201)
@@ -100,10 +100,11 @@ class KeepingTest(ClusterTest):
         self.assertEqual(owner.read_text(), before)
 
     @unittest.skipUnless(shutil.which("nginx") or os.path.exists("/usr/sbin/nginx"), "no nginx here")
-    def test_owner_is_refused_for_a_while(self):
+    def test_a_volume_whose_owner_is_unreadable_for_a_while_is_not_claimed(self):
         """A volume of another store stays foreign, even if its owner file is unreadable for a while."""
         store = self.new_cluster(volumes=1, nginx=True, start=False)
-        conf, flag = pathlib.Path(store.path("volume1.nginx", "nginx.conf")), pathlib.Path(store.path("flag"))
+        conf = pathlib.Path(store.path("volume1.nginx", "nginx.conf"))
+        flag = pathlib.Path(store.path("flag"))
         # nginx responds to every request with 403 while the file `flag` exists.
         conf.write_text(conf.read_text().replace(
             "location / {", "if (-f %s) { return 403; }\n    location / {" % flag))

@@ -1,8 +1,8 @@
 """A disk that is put back from an older copy of itself is noticed and refilled; a crash is not.
 
 Each disk has a stamp, a number that rises at each start and after writes. The master records the stamps, and
-so notices an older copy. replicas.wait_recorded() waits for that record. replicas.short() reads the disks,
-and returns the keys that have too few intact files.
+so notices an older copy. replicas.wait_recorded() waits for that record. replicas.under_replicated() reads
+the disks, and returns the keys that have too few intact files.
 """
 import shutil
 import unittest
@@ -15,22 +15,26 @@ from waiting import wait_for
 
 
 class OlderCopyTest(ClusterTest):
+    """Each test has a store with the 40 objects in `self.objects`. `self.volume` is its first volume."""
+
     def setUp(self):
         self.cluster = self.new_cluster(volumes=3, subvolumes=2)
         self.volume = self.cluster.volumes[0]
         self.objects = replicas.fill(self.cluster, 40)
 
-    def copy(self, disk):
-        """Saves a copy of a disk such as "/sv01", or of the whole volume for ""."""
-        run_command("cp", "-a", self.volume.dir + disk, self.cluster.path("copy"))
+    def under_replicated(self):
+        return replicas.under_replicated(self.cluster, self.objects)
 
-    def put_back(self, disk):
-        """Replaces the disk with its copy, and checks that replicas are now missing."""
-        shutil.rmtree(self.volume.dir + disk)
-        shutil.move(self.cluster.path("copy"), self.volume.dir + disk)
-        self.assertTrue(replicas.under_replicated(self.cluster, self.objects))
+    def save_copy_of(self, directory):
+        copy = self.cluster.path("copy")
+        run_command("cp", "-a", directory, copy)
+        return copy
 
-    def restart_and_write(self):
+    def replace_with_copy(self, directory, copy):
+        shutil.rmtree(directory)
+        shutil.move(copy, directory)
+
+    def start_volume_and_add_objects(self):
         """Starts the volume, adds objects, and waits until the master has recorded the new stamps."""
         self.volume.start()
         for number in range(20):
@@ -41,30 +45,34 @@ class OlderCopyTest(ClusterTest):
         replicas.wait_recorded(self.cluster, [self.cluster.master])
 
     def test_one_disk_is_refilled_automatically(self):
+        disk = self.volume.dir + "/sv01"
         self.cluster.catch_up()
         self.volume.stop()
-        self.copy("/sv01")
-        self.restart_and_write()
+        older_copy = self.save_copy_of(disk)
+        self.start_volume_and_add_objects()
 
         self.volume.kill()
-        self.put_back("/sv01")
+        self.replace_with_copy(disk, older_copy)
+        self.assertTrue(self.under_replicated())
         self.volume.start()
-        wait_for("the disk is refilled", lambda: not replicas.under_replicated(self.cluster, self.objects), every=0.1)
 
+        wait_for("the disk is refilled", lambda: not self.under_replicated(), every=0.1)
         log = self.cluster.master.log_text()
         self.assertIn("disk=sv01 event=disk-replaced", log)
         self.assertEqual(log.count("event=disk-replaced"), 1)
 
-    def test_a_whole_volume_while_the_master_is_down(self):
+    def test_a_volume_that_is_put_back_while_the_master_is_down_is_refilled(self):
         self.cluster.catch_up()
         self.volume.stop()
-        self.copy("")
-        self.restart_and_write()
+        older_copy = self.save_copy_of(self.volume.dir)
+        self.start_volume_and_add_objects()
 
         self.cluster.master.stop()
         self.volume.stop()
-        self.put_back("")
+        self.replace_with_copy(self.volume.dir, older_copy)
+        self.assertTrue(self.under_replicated())
         self.volume.start()
+
         with racing():  # The command must wait for the repair itself.
             self.cluster.start_master()
         self.cluster.run_larder("repair", "--wait")
@@ -77,7 +85,7 @@ class OlderCopyTest(ClusterTest):
         wait_for("a stamp rises", lambda: replicas.stamps(self.volume) != before)
 
         self.volume.kill()
-        self.restart_and_write()
+        self.start_volume_and_add_objects()
         self.assertNotIn("event=disk-replaced", self.cluster.master.log_text())
 
 

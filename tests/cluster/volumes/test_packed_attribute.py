@@ -15,32 +15,46 @@ INFO = "user.larder.info"
 
 
 class PackedAttribute(RebuildTest):
-    def test_copies_moves_and_restored_attributes(self):
+    def test_the_attribute_survives_a_copy_a_scrub_a_drain_and_a_rebuild(self):
         store = self.start_s3_store(volumes=1)
         objects = {}
         for size in (5, 100000):  # The target fetches a large object directly from the source.
-            value = b"x" * size
-            headers = {"content-type": "text/odd",
-                       "x-amz-checksum-crc32": b64(zlib.crc32(value).to_bytes(4, "big"))}
-            kept, lost, copy = ("%s/%s-%d" % (self.bucket, name, size) for name in ("kept", "lost", "copy"))
-            self.ok(self.s3.put(kept, value, headers))
-            self.ok(self.s3.put(lost, value, headers))
-            os.removexattr(*files_of(store, lost), INFO)
-            self.ok(self.s3.copy(kept, copy))
-            objects.update(dict.fromkeys((kept, lost, copy), (value, headers)))
+            body = b"x" * size
+            checksum = b64(zlib.crc32(body).to_bytes(4, "big"))
+            headers = {"content-type": "text/odd", "x-amz-checksum-crc32": checksum}
 
-        # The scrub restores the lost attributes, a drain moves the files, and the index is rebuilt from them.
+            ordinary = f"{self.bucket}/kept-{size}"
+            self.ok(self.s3.put(ordinary, body, headers))
+
+            without_attribute = f"{self.bucket}/lost-{size}"
+            self.ok(self.s3.put(without_attribute, body, headers))
+            (file,) = files_of(store, without_attribute)
+            os.removexattr(file, INFO)
+
+            copy = f"{self.bucket}/copy-{size}"
+            self.ok(self.s3.copy(ordinary, copy))
+
+            for key in ordinary, without_attribute, copy:
+                objects[key] = (body, headers)
+
+        # The scrub restores the lost attributes.
         store.run_larder("scrub", "--wait")
-        volume = store.new_volume()
-        store.run_larder("add-volume", store.names()[-1])
-        wait_state(store, volume, "up")
-        store.run_larder("drain", store.names()[0])
-        wait_for("the old replicas are gone", lambda: not store.files(store.volumes[0]))
+
+        # A drain moves the files to a new volume, and the index is rebuilt from them.
+        old_volume = store.volumes[0]
+        new_volume = store.new_volume()
+        store.run_larder("add-volume", new_volume.address)
+        wait_state(store, new_volume, "up")
+        store.run_larder("drain", old_volume.address)
+        wait_for("the old replicas are gone", lambda: not store.files(old_volume))
         self.rebuild(store)
 
-        for key, (value, headers) in objects.items():
+        for key, (body, headers) in objects.items():
             with self.subTest(key):
-                self.assertEqual(os.listxattr(*files_of(store, key)), [INFO])
+                (file,) = files_of(store, key)
+                self.assertEqual(os.listxattr(file), [INFO])
+
                 response = self.ok(self.s3.get(key, {"x-amz-checksum-mode": "ENABLED"}))
-                self.assertEqual(response.body, value)
-                self.assertLessEqual(headers.items(), response.headers.items())
+                self.assertEqual(response.body, body)
+                for name, value in headers.items():
+                    self.assertEqual(response.headers[name], value)

@@ -23,16 +23,17 @@ class PausedUploads(S3Test):
     def locked_keys(self):
         return self.cluster.admin("/admin/status")["queues"]["locked_keys"]
 
-    def pause(self, fields=None):
-        """Returns the connection of an upload that has unlocked its key."""
-        connection = self.s3.begin("PUT", self.key, HALF * 2, fields)
+    def begin_paused_upload(self, headers=None):
+        """Sends the first half of an upload to `self.key`, and returns its connection once the master has
+        unlocked the key."""
+        connection = self.s3.begin("PUT", self.key, HALF * 2, headers)
         self.addCleanup(connection.close)
         connection.send(HALF)
         wait_for("the upload has paused", lambda: self.cluster.record(self.key) and not self.locked_keys())
         return connection
 
-    def test_the_client_disconnects(self):
-        connection = self.pause()
+    def test_a_volume_can_be_removed_once_the_paused_client_disconnects(self):
+        connection = self.begin_paused_upload()
         leaving = self.cluster.volumes[0].address
         self.cluster.run_larder("drain", leaving)
 
@@ -46,27 +47,36 @@ class PausedUploads(S3Test):
         self.cluster.wait_idle()
         self.cluster.run_larder("remove-volume", leaving)
 
-    def test_the_client_continues_and_then_disconnects(self):
-        connection = self.pause()
-        connection.send(HALF[1:])  # This is all but the last byte.
+    def test_a_client_that_continues_and_then_disconnects_leaves_nothing(self):
+        connection = self.begin_paused_upload()
+
+        connection.send(HALF[:-1])
         connection.close()
+
         self.cluster.wait_idle()
 
-    def test_the_condition_fails_after_the_pause(self):
-        connection = self.pause({"If-None-Match": "*"})
+    def test_a_condition_that_fails_after_the_pause_leaves_only_the_other_object(self):
+        connection = self.begin_paused_upload({"If-None-Match": "*"})
         self.ok(self.s3.put(self.key, b"other"))
-        self.expect(connection.send(HALF).answer(), 412)
+
+        connection.send(HALF)
+
+        self.expect(connection.answer(), 412)
         self.cluster.wait_idle()
         self.assert_object(self.key, b"other")
 
-    def test_another_upload_has_locked_the_key(self):
-        connection = self.pause()
-        with Raw(self.cluster.port, 60) as other:  # A native upload keeps its lock while it pauses.
+    def test_a_disconnect_while_another_upload_has_locked_the_key_leaves_only_the_other_object(self):
+        connection = self.begin_paused_upload()
+
+        # An upload through the native API keeps its lock while it pauses.
+        with Raw(self.cluster.port, timeout=60) as other:
             other.send(b"PUT %s HTTP/1.1\r\nHost: x\r\nContent-Length: 5\r\n\r\n" % self.key.encode())
             wait_for("the key is locked", self.locked_keys)
             connection.close()
-            time.sleep(1)  # If the master needs longer to notice, this only repeats the first test.
-            self.expect(other.send(b"other").answer(), 201)
+            time.sleep(1)  # If the master needs longer to notice, this only tests an ordinary disconnect.
+            other.send(b"other")
+            self.expect(other.answer(), 201)
+
         self.cluster.wait_idle()
         self.assert_object(self.key, b"other")
 

@@ -17,33 +17,41 @@ PROMPT_SECONDS = 0.3
 @no_stalls
 class PlannedStops(ClusterTest):
     def setUp(self):
-        self.is_done, self.failures, self.durations = threading.Event(), [], []
-        self.trust = ()  # The options with which curl trusts the store's certificate.
+        self.is_done = threading.Event()
+        # All clients record their requests here.
+        self.failures = []
+        self.durations = []
 
-    def curl(self, urls, *options, output=""):
+    def curl_and_record(self, urls, options, expected_output):
         """Records the duration of each request, and each failure. `urls` has a range such as [1-10], which
-        curl expands, and `output` is the expected bodies of all those requests."""
-        options += self.trust
+        curl expands, and `expected_output` is the bodies of all those requests."""
         finished = run_command("curl", "-q", "-sL", "--noproxy", "*", "-m", "60", *options, urls,
                                "-w", "%{stderr}%{exitcode} %{http_code} %{time_total}\n", exit_status=ANY)
-        for code, status, seconds in map(str.split, finished.stderr.splitlines()):
+        for line in finished.stderr.splitlines():
+            exit_code, status, seconds = line.split()
             self.durations.append(float(seconds))
-            if code != "0" or status not in ("200", "201"):
-                self.failures.append((urls, options, code, status))
-        if finished.stdout != output:
+            if exit_code != "0" or status not in ("200", "201"):
+                self.failures.append((urls, options, exit_code, status))
+        if finished.stdout != expected_output:
             self.failures.append((urls, finished.stdout))
 
-    def write_and_read(self, prefix):
+    def write_and_read_until_done(self, prefix, curl_options):
+        """Each round writes ten objects, and reads them and those of an earlier round."""
         for number in itertools.count():
-            if self.is_done.wait(0.02):
+            if self.is_done.wait(timeout=0.02):
                 return
-            self.curl(f"{prefix}/{number}/[1-10]", "-X", "PUT", "-d", str(number))
-            for older in number, number // 2:
-                self.curl(f"{prefix}/{older}/[1-10]", output=str(older) * 10)
+            put_options = ["-X", "PUT", "-d", str(number), *curl_options]
+            self.curl_and_record(f"{prefix}/{number}/[1-10]", put_options, expected_output="")
+            for written in number, number // 2:
+                self.curl_and_record(f"{prefix}/{written}/[1-10]", curl_options,
+                                     expected_output=str(written) * 10)
 
-    def restart_in_turn(self, store):
+    def assert_restarts_fail_no_request(self, store, curl_options=()):
+        """Restarts each volume in turn, while two clients write and read. racing() keeps the harness from
+        waiting for the master to notice each restart."""
         with ThreadPoolExecutor() as pool, racing():
-            clients = [pool.submit(self.write_and_read, f"{store.url}/{name}") for name in "ab"]
+            clients = [pool.submit(self.write_and_read_until_done, f"{store.url}/{name}", curl_options)
+                       for name in ("a", "b")]
             try:
                 for volume in store.volumes:
                     start = time.monotonic()
@@ -63,16 +71,18 @@ class PlannedStops(ClusterTest):
             self.assertEqual(self.failures, [])
 
     @has_speed_limit
-    def test_three_replicas(self):
-        self.restart_in_turn(self.new_cluster(volumes=3))
+    def test_no_request_fails_with_three_replicas(self):
+        store = self.new_cluster(volumes=3)
+
+        self.assert_restarts_fail_no_request(store)
 
     @has_speed_limit
-    def test_two_replicas_with_tls(self):
-        options = [*Authority().options(), *Secret().options]
-        self.trust = "--cacert", options[options.index("--tls-ca") + 1]
+    def test_no_request_fails_with_two_replicas_and_tls(self):
+        authority = Authority()
+        options = [*authority.options(), *Secret().options]
+        store = self.new_cluster(volumes=3, replicas=2, master_options=options, volume_options=options)
 
-        self.restart_in_turn(self.new_cluster(volumes=3, replicas=2, master_options=options,
-                                              volume_options=options))
+        self.assert_restarts_fail_no_request(store, curl_options=["--cacert", authority.cert])
 
     @has_speed_limit
     def test_the_volumes_do_not_wait_for_a_master_that_stops_too(self):

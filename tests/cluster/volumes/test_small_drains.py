@@ -5,6 +5,7 @@ must copy from the draining volume instead.
 """
 import os
 import unittest
+from pathlib import Path
 
 from harness import ClusterTest, fetch, file_path
 from waiting import wait_for
@@ -21,29 +22,34 @@ class SmallDrainTest(ClusterTest):
         def holders(key):
             return [store.volume_of(place) for place in store.places_with(key)]
 
-        def content_on(volume, key):
-            with open(volume.dir + file_path(key, 0), "rb") as file:
-                return file.read()
+        def file_on(volume, key):
+            return Path(volume.dir + file_path(key))
+
+        def source_of(key):
+            """Returns the volume that the drain would copy from, which has the key's other replica."""
+            return next(holder for holder in holders(key) if holder is not draining)
 
         # Of the replicas that the drain would copy from, one is missing and one is corrupt.
         moving = [key for key in objects if draining in holders(key)]
-        source = {key: next(holder for holder in holders(key) if holder is not draining) for key in moving}
-        missing, corrupt = moving[:2]
-        os.unlink(source[missing].dir + file_path(missing, 0))
-        with open(source[corrupt].dir + file_path(corrupt, 0), "r+b") as file:
+        missing_key, corrupt_key = moving[:2]
+        file_on(source_of(missing_key), missing_key).unlink()
+        corrupt_file = file_on(source_of(corrupt_key), corrupt_key)
+        with corrupt_file.open("r+b") as file:
             file.write(bytes(100))
 
         self.expect(fetch("POST", store.url + "/admin/drain", draining.url.encode()), 200)
         wait_for("the volume is drained",
                  lambda: not store.admin("/admin/volume-keys?volume=" + draining.address)["keys"])
+
+        # Both remaining volumes have intact replicas, except that the corrupt file is left to the scrub.
         for key in moving:
             for volume in others:
-                if key != corrupt or volume is not source[key]:  # That one is left to the scrub.
-                    self.assertEqual(content_on(volume, key), objects[key], key)
+                if file_on(volume, key) != corrupt_file:
+                    self.assertEqual(file_on(volume, key).read_bytes(), objects[key], key)
 
         # This only undoes the corruption. No check follows.
-        with open(source[corrupt].dir + file_path(corrupt, 0), "r+b") as file:
-            file.write(objects[corrupt])
+        with corrupt_file.open("r+b") as file:
+            file.write(objects[corrupt_key])
 
 
 if __name__ == "__main__":

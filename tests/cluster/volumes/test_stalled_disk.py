@@ -44,15 +44,18 @@ class StalledTest(ClusterTest):
 
     @has_speed_limit
     @real_timeouts
-    def test_one_volume_hangs_and_another_is_busy(self):
+    def test_new_objects_avoid_a_stalled_volume_but_not_a_slow_one(self):
         store = self.new_cluster(volumes=4, subvolumes=2)
         hung, busy = store.volumes[:2]
         for number in range(20):
             self.expect(store.put("/before/%d" % number, "x"), 201)
-        # These keys would normally have replicas on both volumes.
+
+        def belongs_on_both(key):
+            preferred_volumes = placement(key, store.names(), 1)[:store.replicas]
+            return hung.address in preferred_volumes and busy.address in preferred_volumes
+
         candidates = ("/key/%d" % number for number in range(10000))
-        keys_on_both = (key for key in candidates
-                        if {hung.address, busy.address} <= set(placement(key, store.names(), 1)[:3]))
+        keys_on_both = filter(belongs_on_both, candidates)
 
         def put(key):
             return fetch("PUT", store.key_url(key), b"x", timeout=30 * SLOW).status
@@ -60,18 +63,19 @@ class StalledTest(ClusterTest):
         def states():
             return {volume["name"]: volume["state"] for volume in store.admin("/admin/volumes")["volumes"]}
 
-        def is_named():
-            self.assertNotIn(busy.address, store.admin("/admin/status")["verdict"])
-            return hung.address in store.admin("/admin/status")["verdict"]
+        def verdict():
+            """Returns the summary of the store's health."""
+            return store.admin("/admin/status")["verdict"]
 
-        resume = self.delay_syncs(hung, 120)
-        self.delay_syncs(busy, 0.8)
+        resume = self.delay_syncs(hung, seconds=120)
+        self.delay_syncs(busy, seconds=0.8)
         with concurrent.futures.ThreadPoolExecutor(16) as pool:
             writes = []
 
             def write_until_named():
                 writes.append(pool.submit(put, next(keys_on_both)))
-                return is_named()
+                self.assertNotIn(busy.address, verdict())
+                return hung.address in verdict()
 
             try:
                 # The stall must be noticed long before the writes time out, or the delayed sync ends.
@@ -81,7 +85,8 @@ class StalledTest(ClusterTest):
                               store.run_larder("status", exit_status=1).stdout)
 
                 # A new object avoids the stalled volume, but not the slow one.
-                key, began = next(keys_on_both), time.monotonic()
+                key = next(keys_on_both)
+                began = time.monotonic()
                 self.assertEqual(put(key), 201)
                 speed_limit("seconds for a PUT beside a stalled disk", time.monotonic() - began, 15)
                 self.assertEqual({store.volume_of(place) for place in store.places_with(key)},
@@ -92,10 +97,10 @@ class StalledTest(ClusterTest):
                 resume()
         wait_for("the volume is used again", lambda: states()[hung.address] == "up", every=0.1)
 
-    def test_the_only_volume_hangs(self):
+    def test_writes_are_refused_and_reads_work_while_the_only_volume_is_stalled(self):
         store = self.new_cluster(volumes=1, replicas=1)
         self.expect(store.put("/before", "x"), 201)
-        resume = self.delay_syncs(store.volumes[0], 600)
+        resume = self.delay_syncs(store.volumes[0], seconds=600)
 
         def stalled_seconds():
             disks = store.admin("/admin/health", store.volumes[0])["subvolumes"].values()
@@ -120,7 +125,7 @@ class StalledTest(ClusterTest):
     def test_a_server_that_dies_during_a_stall_is_only_shown_as_down(self):
         store = self.new_cluster(volumes=1, replicas=1, subvolumes=2)
         self.expect(store.put("/before", "x"), 201)
-        resume = self.delay_syncs(store.volumes[0], 600)
+        resume = self.delay_syncs(store.volumes[0], seconds=600)
 
         def status():
             return store.run_larder("status", exit_status=ANY).stdout

@@ -13,6 +13,7 @@ import tempfile
 import unittest
 from contextlib import contextmanager
 from pathlib import Path
+from typing import NamedTuple
 
 import http11
 import timing
@@ -40,10 +41,24 @@ def tcp_bytes(volume):
     return sum(map(int, re.findall(r"bytes_(?:received|acked):(\d+)", listing)))
 
 
+class Accepted(NamedTuple):
+    socket_path: str
+    unread_bytes: int
+    unsent_bytes: int
+
+
 def accepted_connections(directory):
-    """Returns the name, the unread bytes and the unsent bytes of each accepted connection."""
-    rows = map(str.split, list_sockets("-x", "state", "established").splitlines())
-    return [(row[3], int(row[1]), int(row[2])) for row in rows if row[3].startswith(f"{directory}/")]
+    """Returns the server's end of each connection to a Unix socket in the directory."""
+    connections = []
+    for line in list_sockets("-x", "state", "established").splitlines():
+        _, unread, unsent, path, *_ = line.split()
+        if path.startswith(f"{directory}/"):
+            connections.append(Accepted(path, unread_bytes=int(unread), unsent_bytes=int(unsent)))
+    return connections
+
+
+def sockets_in_use(directory):
+    return {connection.socket_path for connection in accepted_connections(directory)}
 
 
 @contextmanager
@@ -57,7 +72,8 @@ def as_nobody():
 
 class UnixConnection(Raw):
     def __init__(self, path):
-        self.sock, self.buffer = socket.socket(socket.AF_UNIX), b""
+        self.buffer = b""
+        self.sock = socket.socket(socket.AF_UNIX)
         self.sock.settimeout(30 * SLOW)
         self.sock.connect(str(path))
 
@@ -66,11 +82,12 @@ class UnixConnection(Raw):
 class SocketTest(ClusterTest):
     @classmethod
     def setUpClass(cls):
-        cls.secret, cls.tls = Secret(), Authority().options()
+        cls.secret = Secret()
+        cls.tls = Authority().options()
 
-    def start(self, volumes=1, master=(), volume=(), subdirectory="", sockets=True):
-        """Starts a store whose sockets are in self.dir. `master` and `volume` are further options.
-        self.volume is the first volume, and self.path is its first socket."""
+    def start(self, volumes=1, master_options=(), volume_options=(), subdirectory="", sockets=True):
+        """Starts self.store, whose sockets are in self.dir. self.volume is the first volume, and self.path
+        is its first socket. A volume server has one event loop, unless `volume_options` says otherwise."""
         top = Path(tempfile.mkdtemp(prefix="larder-test.", dir="/dev/shm"))
         self.addCleanup(shutil.rmtree, top, ignore_errors=True)
         self.dir = top / subdirectory
@@ -78,8 +95,8 @@ class SocketTest(ClusterTest):
         options = [*self.tls, *self.secret.options, f"--socket-dir={self.dir if sockets else ''}"]
         with timing.racing():
             self.store = self.new_cluster(volumes=volumes, subvolumes=1, start=False,
-                                          master_options=[*options, "--relay", *master],
-                                          volume_options=[*options, "--threads=1", *volume])
+                                          master_options=[*options, "--relay", *master_options],
+                                          volume_options=[*options, "--threads=1", *volume_options])
 
         # The test's HTTP client signs its requests to these ports.
         for server in self.store.servers():
@@ -136,14 +153,14 @@ class Routes(SocketTest):
         self.assertEqual(list(self.dir.iterdir()), [])
 
     def test_every_event_loop_gets_connections(self):
-        self.start(volume=["--threads=2"])
-        names = set()
+        self.start(volume_options=["--threads=2"])
+        used = set()
 
         def uses_both():
             self.restart_master()
             self.expect(self.store.put(self.key(), b"x"), 201)
-            names.update(name for name, _, _ in accepted_connections(self.dir))
-            return len(names) == 2
+            used.update(sockets_in_use(self.dir))
+            return len(used) == 2
 
         wait_for("both sockets have been used", uses_both)
 
@@ -160,7 +177,7 @@ class Routes(SocketTest):
 
         # With the master stopped, the remaining connection to the source is the target's.
         self.store.master.stop()
-        self.assertIn(str(self.path), [name for name, _, _ in accepted_connections(self.dir)])
+        self.assertIn(str(self.path), sockets_in_use(self.dir))
 
     def test_a_missing_or_stale_socket_falls_back(self):
         self.start()
@@ -173,6 +190,7 @@ class Routes(SocketTest):
         self.volume.start()
         self.assertEqual(self.round_trip(), "unix")
 
+        # Without a socket, the master uses TCP again.
         self.path.unlink()
         self.assertEqual(self.round_trip(), "tcp")
 
@@ -194,13 +212,17 @@ class Routes(SocketTest):
         self.expect(self.store.put("/slow", body), 201)
         master = self.store.master
 
-        # The volume server queues less than 512 KiB in its socket while the reader is slow.
+        def unsent_bytes():
+            return max(connection.unsent_bytes for connection in accepted_connections(self.dir))
+
+        # The volume server queues less than 512 KiB in its socket while the reader is slow. The reader's
+        # _fill() receives until its buffer has the given length.
         with Raw(master.port, 60 * SLOW, rcvbuf=4096, tls=True) as reader:
             reader.send(self.signed(master, "GET", "/slow"))
-            self.assertEqual(reader.head()[0], 200)
+            status, _ = reader.head()
+            self.assertEqual(status, 200)
             while len(reader.buffer) < len(body) // 2:
-                held = wait_for("the volume server waits for the reader",
-                                lambda: max(unsent for _, _, unsent in accepted_connections(self.dir)))
+                held = wait_for("the volume server waits for the reader", unsent_bytes)
                 self.assertLess(held, 512 * 1024)
                 self.assertTrue(reader._fill(len(reader.buffer) + 3 * MIB))
 
@@ -222,12 +244,14 @@ class Guards(SocketTest):
             self.expect(client.answer(), 403)
 
     def test_the_connection_limit_counts_both_kinds(self):
-        self.start(volume=["--max-connections=4"])
+        self.start(volume_options=["--max-connections=4"])
         self.store.master.stop()
         # Without its final empty line, a request keeps its connection busy.
-        unfinished = self.signed(self.volume, "GET", file_path("/absent"))[:-2]
+        unfinished = self.signed(self.volume, "GET", file_path("/absent")).removesuffix(b"\r\n")
         for _ in range(4):
             self.enterContext(UnixConnection(self.path)).send(unfinished)
+
+        # A fifth connection is refused, both on the Unix socket and over TCP.
         with UnixConnection(self.path) as client:
             self.expect(client.send(unfinished + b"\r\n").answer(), 503)
         self.expect(fetch("GET", self.volume.url + file_path("/absent")), 503)
@@ -237,7 +261,9 @@ class Guards(SocketTest):
         self.store.master.stop()
         limits = resource.prlimit(self.volume.pid, resource.RLIMIT_NOFILE)
         # The three standard streams use up a limit of 3 descriptors.
-        resource.prlimit(self.volume.pid, resource.RLIMIT_NOFILE, (3, limits[1]))
+        _, hard_limit = limits
+        resource.prlimit(self.volume.pid, resource.RLIMIT_NOFILE, (3, hard_limit))
+
         with UnixConnection(self.path) as client:
             client.send(self.signed(self.volume, "GET", "/admin/metrics"))
             wait_for_log(self.volume, "cannot accept connections")
@@ -309,7 +335,7 @@ class Guards(SocketTest):
         self.store.master.stop()
         listener.setblocking(False)
         received = []
-        with self.assertRaises(BlockingIOError):
+        with self.assertRaises(BlockingIOError):  # This ends the loop when no connection is left.
             while True:
                 with listener.accept()[0] as connection:
                     received.append(connection.recv(100))
@@ -334,7 +360,7 @@ class AbandonedWrites(SocketTest):
         self.volume.stop()  # This finishes every request that the server has begun.
         self.assertEqual(self.store.files(self.volume), [file_path("/awaited")[1:]])
 
-    def check_cleanup(self, unread):
+    def assert_abandoned_write_leaves_no_file(self, unread):
         """Checks that a write which the master has abandoned leaves no file. `unread` returns the bytes that
         wait in the paused volume server's socket. The request stays there after the master has closed the
         connection, so the server carries it out when it resumes. The master's cleanup comes later than
@@ -358,8 +384,11 @@ class AbandonedWrites(SocketTest):
         self.assertEqual(self.store.files(self.volume), kept)
 
     def test_a_write_on_an_open_socket_is_cleaned_up(self):
-        self.start(master=self.ONE_LOOP)
-        self.check_cleanup(lambda: max(unread for _, unread, _ in accepted_connections(self.dir)))
+        def unread():
+            return max(connection.unread_bytes for connection in accepted_connections(self.dir))
+
+        self.start(master_options=self.ONE_LOOP)
+        self.assert_abandoned_write_leaves_no_file(unread)
 
     def test_a_write_on_an_open_tcp_connection_is_cleaned_up_alike(self):
         def unread():
@@ -367,28 +396,37 @@ class AbandonedWrites(SocketTest):
                                 f":{self.volume.port}").splitlines()
             return max(int(row.split()[0]) for row in rows)
 
-        self.start(master=self.ONE_LOOP, sockets=False)
-        self.check_cleanup(unread)
+        self.start(master_options=self.ONE_LOOP, sockets=False)
+        self.assert_abandoned_write_leaves_no_file(unread)
 
 
 class Supervisor(ServerTest):
     """`larder server` runs a master, and a volume server for each of the directories "a" and "b"."""
 
-    def directory_of(self, machine):
-        lines = [Path(f"/proc/{machine.parts()[name]}/cmdline").read_text() for name in ("master", "a", "b")]
-        (path,) = {re.search("--socket-dir=([^\0]+)", line)[1] for line in lines}
-        return Path(path)
+    def socket_directory_of(self, machine):
+        """Returns the --socket-dir on which the master and both volume servers must agree."""
+        directories = set()
+        for name in ("master", "a", "b"):
+            command_line = Path(f"/proc/{machine.parts()[name]}/cmdline").read_text()
+            directories.add(re.search("--socket-dir=([^\0]+)", command_line)[1])
+        (directory,) = directories
+        return Path(directory)
 
     def test_each_store_has_a_private_directory_until_it_stops(self):
-        first, second = self.local_machine(), self.local_machine()
+        first = self.local_machine()
+        second = self.local_machine()
         first.start("a", "b", env=ROOT_KEY)
         second.start("a", "b", env=ROOT_KEY)
-        own, other = self.directory_of(first), self.directory_of(second)
+
+        own = self.socket_directory_of(first)
+        other = self.socket_directory_of(second)
         self.assertNotEqual(own, other)
         self.assertEqual(own.stat().st_mode & 0o777, 0o700)
+
+        # After an upload, both volume servers have accepted connections on their sockets.
         self.expect(first.request("PUT", "/photos/a", LARGE), 201)
-        # Both volume servers have accepted connections on their sockets.
-        self.assertEqual(len({name.rpartition(".")[0] for name, _, _ in accepted_connections(own)}), 2)
+        servers = {Path(path).stem for path in sockets_in_use(own)}  # The stem is HOST:PORT.
+        self.assertEqual(len(servers), 2)
 
         # A start after a kill removes the old directory, and leaves that of the other store alone.
         first.stop(signal.SIGKILL)

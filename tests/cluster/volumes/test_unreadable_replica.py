@@ -5,6 +5,9 @@ import unittest
 
 from harness import ClusterTest
 
+ROOT = 0
+NOBODY = 65534
+
 
 @unittest.skipUnless(os.getuid() == 0 and shutil.which("setpriv"), "needs root and setpriv")
 class UnreadableTest(ClusterTest):
@@ -15,14 +18,15 @@ class UnreadableTest(ClusterTest):
         volume.argv = ["setpriv", "--bounding-set=-all", "--inh-caps=-all"] + volume.argv
         volume.start()
         store.start_master()
-        for number in range(5):
-            self.expect(store.put("/k%d" % number, "value"), 201)
+        keys = ["/k0", "/k1", "/k2", "/k3", "/k4"]
+        for key in keys:
+            self.expect(store.put(key, "value"), 201)
 
         # One replica gets another owner. "L2sz" is "/k3" in base64.
         store.master.stop()
         (path,) = [name for name in store.files(volume) if os.path.basename(name) == "L2sz"]
         os.chmod(os.path.join(volume.dir, path), 0o600)
-        os.chown(os.path.join(volume.dir, path), 65534, 65534)
+        os.chown(os.path.join(volume.dir, path), NOBODY, NOBODY)
 
         # The rebuild names the file and fails.
         rebuild = store.run_larder("rebuild", "--db", store.path("index"), "--volumes", volume.address,
@@ -32,9 +36,10 @@ class UnreadableTest(ClusterTest):
 
         # It keeps the key nevertheless, so correcting the owner is enough.
         store.start_master()
-        self.assertEqual(store.list("/")["keys"], ["/k%d" % number for number in range(5)])
-        os.chown(os.path.join(volume.dir, path), 0, 0)
-        self.assertEqual([store.get("/k%d" % number).body for number in range(5)], [b"value"] * 5)
+        self.assertEqual(store.list("/")["keys"], keys)
+        os.chown(os.path.join(volume.dir, path), ROOT, ROOT)
+        for key in keys:
+            self.assertEqual(store.get(key).body, b"value")
 
 
 if __name__ == "__main__":

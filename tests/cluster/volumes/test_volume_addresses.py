@@ -35,34 +35,42 @@ int getaddrinfo(const char *name, const char *service, const struct addrinfo *hi
 
 
 class VolumeTest(ClusterTest):
-    def test_a_volume_is_no_master(self):
-        for nginx in (False, True):
-            if nginx and not (shutil.which("nginx") or os.path.exists("/usr/sbin/nginx")):
-                continue
-            store = self.new_cluster(volumes=1, nginx=nginx)
-            volume = store.volumes[0]
+    def assert_volume_is_not_taken_for_a_master(self, store, message):
+        volume = store.volumes[0]
 
-            # A command that is pointed at a volume says so, and stores nothing there.
-            for command in (["put", "/k", "-"], ["rm", "/k"], ["status"]):
-                refusal = store.run_larder(command[0], "-m", volume.url, *command[1:], exit_status=2,
-                                           data=b"value" if command[0] == "put" else None)
-                self.assertIn(volume.url, refusal.stderr)
-                self.assertIn("not a larder master" if nginx else "that is a volume", refusal.stderr)
-            self.assertEqual(store.files(volume), [])
+        # A command that is pointed at a volume says so, and stores nothing there.
+        put = store.run_larder("put", "-m", volume.url, "/k", "-", data=b"value", exit_status=2)
+        remove = store.run_larder("rm", "-m", volume.url, "/k", exit_status=2)
+        status = store.run_larder("status", "-m", volume.url, exit_status=2)
+        for refusal in put, remove, status:
+            self.assertIn(volume.url, refusal.stderr)
+            self.assertIn(message, refusal.stderr)
+        self.assertEqual(store.files(volume), [])
 
-            # A volume in a list of masters is skipped.
-            upload = store.run_larder("put", "-m", volume.url + "," + store.url, "/k", "-", data=b"value")
-            self.assertEqual(upload.stderr, "")
-            self.assertEqual(store.get("/k").body, b"value")
+        # A volume in a list of masters is skipped.
+        upload = store.run_larder("put", "-m", volume.url + "," + store.url, "/k", "-", data=b"value")
+        self.assertEqual(upload.stderr, "")
+        self.assertEqual(store.get("/k").body, b"value")
 
-    def test_many_subvolumes(self):
-        """The volume's health report is longer than 64 KiB."""
+    def test_a_volume_server_is_not_taken_for_a_master(self):
+        store = self.new_cluster(volumes=1)
+
+        self.assert_volume_is_not_taken_for_a_master(store, message="that is a volume")
+
+    @unittest.skipUnless(shutil.which("nginx") or os.path.exists("/usr/sbin/nginx"), "needs nginx")
+    def test_an_nginx_volume_is_not_taken_for_a_master(self):
+        store = self.new_cluster(volumes=1, nginx=True)
+
+        self.assert_volume_is_not_taken_for_a_master(store, message="not a larder master")
+
+    def test_a_volume_whose_health_report_exceeds_64_kib_is_used(self):
         store = self.new_cluster(volumes=1, subvolumes=1500, start=False)
         # The report has an entry for each of these subvolume directories.
-        for number in range(1500):
+        for number in range(store.subvolumes):
             os.makedirs(store.path("volume1", "sv%02X" % number))
+
         store.volumes[0].start(wait=False)
-        store.volumes[0].wait_ready(120)
+        store.volumes[0].wait_ready(seconds=120)
         store.start_master()
         wait_for("the volume is up",
                  lambda: [volume["state"] for volume in store.admin("/admin/volumes")["volumes"]] == ["up"])
@@ -72,37 +80,47 @@ class VolumeTest(ClusterTest):
 
 @unittest.skipIf(SANITIZED, "runs in builds without a sanitizer, which would conflict with LD_PRELOAD")
 class NameTest(ClusterTest):
-    def preload(self, store):
+    def slow_resolver_prefix(self, store):
         """Builds the slow resolver, and returns the prefix for a command that uses it."""
-        source, library = store.path("late.c"), store.path("late.so")
+        source = store.path("late.c")
+        library = store.path("late.so")
         with open(source, "w") as file:
             file.write(SLOW_RESOLVER)
         run_command(*os.environ.get("CC", "cc").split(), "-shared", "-fPIC", "-o", library, source, "-ldl")
         return ["env", "LD_PRELOAD=" + library]
 
     @real_timeouts
-    def test_names_that_are_resolved_late(self):
-        """The lookup takes longer than --voltimeout, which is one second, but the volume is still reached."""
+    def test_a_volume_whose_name_resolves_slowly_is_reached(self):
+        """The lookup takes longer than --voltimeout, which is one second."""
         store = self.new_cluster(volumes=2, start=False, replicas=2)
-        names = ["late-%d.test:%d" % (number, v.port) for number, v in enumerate(store.volumes)]
+        names = [f"late-{number}.test:{volume.port}" for number, volume in enumerate(store.volumes)]
         store.master = store.new_master(volumes=names)
-        store.master.argv = self.preload(store) + store.master.argv
+        store.master.argv = self.slow_resolver_prefix(store) + store.master.argv
         for volume in store.volumes:
             volume.start()
-        for number in range(2):  # The second time, the index already has the volumes.
-            store.start_master()
-            self.expect(fetch("PUT", store.key_url("/%d" % number), b"value"), 201)
-            store.master.stop()
-        self.assertEqual([len(store.files(volume)) for volume in store.volumes], [2, 2])
 
-    def test_the_tool_says_what_is_wrong_with_a_name(self):
+        for key in ("/0", "/1"):  # At the second start, the index already has the volumes.
+            store.start_master()
+            self.expect(fetch("PUT", store.key_url(key), b"value"), 201)
+            store.master.stop()
+
+        for volume in store.volumes:
+            self.assertEqual(len(store.files(volume)), 2)
+
+    def test_the_command_reports_an_unknown_name(self):
         store = self.new_cluster(volumes=1)
-        prefix = self.preload(store)
+        prefix = self.slow_resolver_prefix(store)
 
         unknown = run_larder("status", "-m", "none.test:3000", prefix=prefix, exit_status=1)
+
         self.assertIn("http://none.test:3000: no connection (Name or service not known)", unknown.stderr)
 
+    def test_the_command_waits_for_a_name_that_resolves_slowly(self):
+        store = self.new_cluster(volumes=1)
+        prefix = self.slow_resolver_prefix(store)
+
         late = run_larder("status", "-m", f"late-1.test:{store.port}", prefix=prefix)
+
         self.assertEqual(late.stderr, "")
 
 

@@ -18,6 +18,8 @@ BODY = DATA[:300000]
 
 
 class Deposits(VolumeTest):
+    """The tests share one volume. Each has an unused path `self.file`, and a new name for its deposit."""
+
     OPTIONS = {"volumes": 1, "subvolumes": 1}
 
     def setUp(self):
@@ -27,16 +29,21 @@ class Deposits(VolumeTest):
 
     def epoch(self):
         owner = self.cluster.admin("/admin/health?owners", self.volume)["subvolumes"][""]["owner"]
-        # The line is STORE TURN NUMBER LOCATION MASTER, and Larder-Turn takes TURN NUMBER.
-        return " ".join(owner.split()[1:3])
+        _store, turn, number, *_ = owner.split()
+        return f"{turn} {number}"
 
     def deposit(self, body=None, name=None):
-        return self.request_as_master("POST", self.file, {"Larder-Deposit": name or self.name, "Larder-Trailer": "md5"},
-                                      body or BODY + trailer(BODY))
+        """By default, this deposits BODY with a correct trailer under `self.name`."""
+        headers = {"Larder-Deposit": name or self.name, "Larder-Trailer": "md5"}
+        return self.request_as_master("POST", self.file, headers, body or BODY + trailer(BODY))
 
     def adopt(self, headers=None, disk=""):
-        return self.request_as_master("POST", disk + self.file,
-                                      {"Larder-Adopt": self.name, "Larder-Turn": self.epoch(), **(headers or {})}, b"")
+        """By default, this adopts the deposit `self.name` in the current epoch."""
+        headers = {"Larder-Adopt": self.name, "Larder-Turn": self.epoch(), **(headers or {})}
+        return self.request_as_master("POST", disk + self.file, headers, b"")
+
+    def discard(self):
+        return self.request_as_master("POST", self.file, {"Larder-Discard": self.name})
 
     def assert_nothing_is_left(self):
         self.expect(self.adopt(), 404)
@@ -44,57 +51,76 @@ class Deposits(VolumeTest):
         wait_for("no temporary file is left", lambda: not temporary_files([self.volume]))
         self.assertEqual(count([self.volume]), 0)  # The metrics count no waiting deposit.
 
-    def test_adoption(self):
-        self.assertEqual(self.expect(self.deposit(), 200).headers["content-md5"], md5(BODY))
+    def test_a_deposit_becomes_an_object_only_by_its_adoption(self):
+        response = self.expect(self.deposit(), 200)
+        self.assertEqual(response.headers["content-md5"], md5(BODY))
         self.expect(self.request_as_master("GET", self.file), 404)
 
         # An adoption needs the right name and the right disk.
         self.expect(self.adopt({"Larder-Adopt": "0" * 32}), 404)
         self.expect(self.adopt(disk="/sv01"), 404)
 
-        # It happens once, sets the headers and the time, and cannot be discarded afterwards.
-        fields = {"content-type": "text/odd", "x-amz-meta-a": "b"}
-        self.expect(self.adopt({**fields, "Larder-Time": "1500000000000"}), 201)
+        # It happens only once, and a later discard does not undo it.
+        seconds = 1500000000
+        object_headers = {"content-type": "text/odd", "x-amz-meta-a": "b"}
+        self.expect(self.adopt({**object_headers, "Larder-Time": str(seconds * 1000)}), 201)
         self.expect(self.adopt(), 404)
-        self.expect(self.request_as_master("POST", self.file, {"Larder-Discard": self.name}), 202)
-        headers = self.expect_content(self.file, BODY).headers
-        self.assertEqual(headers, {**headers, **fields, "content-md5": md5(BODY)})
-        self.assertEqual(os.stat(self.volume.dir + self.file).st_mtime, 1500000000)
+        self.expect(self.discard(), 202)
 
-    def test_an_old_epoch(self):
-        old = self.epoch()
+        # The object has the headers and the time of the adoption.
+        headers = self.expect_content(self.file, BODY).headers
+        self.assertEqual(headers["content-type"], "text/odd")
+        self.assertEqual(headers["x-amz-meta-a"], "b")
+        self.assertEqual(headers["content-md5"], md5(BODY))
+        self.assertEqual(os.stat(self.volume.dir + self.file).st_mtime, seconds)
+
+    def test_only_the_current_epoch_can_adopt(self):
+        old_epoch = self.epoch()
         self.expect(self.deposit(), 200)
         self.cluster.master.stop()
         self.cluster.start_master()  # This begins a new epoch.
 
-        self.expect(self.adopt({"Larder-Turn": old}), 503)
+        self.expect(self.adopt({"Larder-Turn": old_epoch}), 503)
         self.expect(self.request_as_master("GET", self.file), 404)
+
         self.expect(self.adopt(), 201)
         self.expect_content(self.file, BODY)
 
-    def test_corruption_on_the_way(self):
-        # The body does not match its trailer. The volume reports that only at the adoption.
-        self.expect(self.deposit(b"rot" + BODY[3:] + trailer(BODY)), 200)
+    def test_a_body_that_differs_from_its_trailer_is_refused_at_the_adoption(self):
+        corrupt_body = b"rot" + BODY[3:]
+        self.expect(self.deposit(corrupt_body + trailer(BODY)), 200)
+
         self.expect(self.adopt(), 422)
         self.assert_nothing_is_left()
 
-    def test_malformed_deposits(self):
-        # The trailer is invalid, then it is missing, and then the name is not 32 hexadecimal digits.
+    def test_an_invalid_trailer_is_refused(self):
         self.expect(self.deposit(BODY + b"0" * 72), 422)
+        self.assert_nothing_is_left()
+
+    def test_a_deposit_without_a_trailer_is_refused(self):
         self.expect(self.request_as_master("POST", self.file, {"Larder-Deposit": self.name}, BODY), 400)
-        for name in self.name[1:], self.name + "0", "G" * 32:
-            self.expect(self.deposit(name=name), 400)
         self.assert_nothing_is_left()
 
-    def test_discarding(self):
+    def test_a_name_must_have_32_hexadecimal_digits(self):
+        names = {"too short": self.name[1:], "too long": self.name + "0", "not hexadecimal": "G" * 32}
+        for case, name in names.items():
+            with self.subTest(case):
+                self.expect(self.deposit(name=name), 400)
+        self.assert_nothing_is_left()
+
+    def test_a_discarded_deposit_leaves_nothing(self):
         self.expect(self.deposit(), 200)
-        self.expect(self.request_as_master("POST", self.file, {"Larder-Discard": self.name}), 202)
+
+        self.expect(self.discard(), 202)
+
         self.assert_nothing_is_left()
 
-    def test_restarts(self):
-        for end in self.volume.stop, self.volume.kill:
+    def test_a_deposit_survives_neither_a_stop_nor_a_crash(self):
+        for end_server in self.volume.stop, self.volume.kill:
             self.expect(self.deposit(), 200)
             self.assertTrue(temporary_files([self.volume]))
-            end()
+
+            end_server()
             self.volume.start()
+
             self.assert_nothing_is_left()
