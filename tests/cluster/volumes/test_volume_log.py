@@ -29,7 +29,8 @@ class LogTest(unittest.TestCase):
         self.dir = tempfile.mkdtemp(prefix="larder-log.", dir=temp_root())
         self.addCleanup(shutil.rmtree, self.dir, True)
 
-    def start(self, stderr):
+    def start_volume(self, stderr):
+        """Returns the process of a new volume server, and sets `self.url` to its URL."""
         port = free_port()
         volume = subprocess.Popen(
             server_command("larder-volume", "--port", str(port), "--dir", self.dir + "/v"),
@@ -48,10 +49,10 @@ class LogTest(unittest.TestCase):
 
     def fail_puts(self, count):
         """Sends PUTs that fail, each of which adds a line to the log."""
-        for i in range(count):
-            answer = fetch("PUT", "%s/aa/bb/%s%06d" % (self.url, LONG_NAME, i), b"x" * 2 * FILE_SIZE_LIMIT,
-                           timeout=20 * SLOW)
-            self.assertEqual(answer.status, 413)
+        too_large = b"x" * 2 * FILE_SIZE_LIMIT
+        for number in range(count):
+            response = fetch("PUT", f"{self.url}/aa/bb/{LONG_NAME}{number:06}", too_large, timeout=20 * SLOW)
+            self.assertEqual(response.status, 413)
 
     def assert_lost_lines_are_counted(self, volume, reader):
         """Logs far more than a pipe or a terminal holds while nobody reads, and then reads the log."""
@@ -70,6 +71,7 @@ class LogTest(unittest.TestCase):
         def text():
             return b"".join(chunks).decode().replace("\r\n", "\n")
 
+        # Once somebody reads, the server reports the loss, and logs further failures.
         thread = threading.Thread(target=read)
         thread.start()
         wait_for("the log reports lost lines", lambda: "lines_lost=" in text())
@@ -84,35 +86,39 @@ class LogTest(unittest.TestCase):
         self.assertEqual(text().count("File too large") + lost, count + 1)
         self.assertIn("signal=15", text().splitlines()[-1])  # The line about SIGTERM is not lost.
 
-    def test_pipe_that_nobody_reads(self):
+    def test_a_pipe_that_nobody_reads_blocks_no_request(self):
         reader, writer = os.pipe()
-        volume = self.start(writer)
+        volume = self.start_volume(stderr=writer)
         os.close(writer)
+
         self.assert_lost_lines_are_counted(volume, reader)
         os.close(reader)
 
-    def test_terminal_that_nobody_reads(self):
+    def test_a_terminal_that_nobody_reads_blocks_no_request(self):
         reader, terminal = pty.openpty()
-        volume = self.start(terminal)
+        volume = self.start_volume(stderr=terminal)
         # Other programs share the terminal, so the server must not change its flags.
         self.assertFalse(fcntl.fcntl(terminal, fcntl.F_GETFL) & os.O_NONBLOCK)
         os.close(terminal)
+
         self.assert_lost_lines_are_counted(volume, reader)
         os.close(reader)
 
-    def test_it_ends_though_nobody_reads(self):
+    def test_the_server_stops_although_nobody_reads_its_log(self):
         reader, writer = os.pipe()
-        volume = self.start(writer)
+        volume = self.start_volume(stderr=writer)
         os.close(writer)
         self.fail_puts(400)  # These lines are more than the pipe holds.
+
         volume.terminate()
-        self.assertEqual(volume.wait(15 * SLOW), 0)
+
+        self.assertEqual(volume.wait(timeout=15 * SLOW), 0)
         os.close(reader)
 
-    def test_hangup_opens_the_file_again(self):
+    def test_sighup_reopens_the_log_file(self):
         log = self.dir + "/log"
         with open(log, "ab") as stderr:
-            volume = self.start(stderr)
+            volume = self.start_volume(stderr)
         self.fail_puts(1)
         wait_for("the failure is logged", lambda: failures_in(log))
 

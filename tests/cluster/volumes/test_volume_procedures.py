@@ -20,7 +20,8 @@ from timing import racing
 from waiting import wait_for
 
 PAGE = "tools/manual/larder-services.7.md"
-STOP, START = "systemctl stop larder-volume", "systemctl start larder-volume"
+STOP = "systemctl stop larder-volume"
+START = "systemctl start larder-volume"
 
 # These procedures are rows of the table in the section "Volumes".
 ADD_ROW = ("Volumes", "Add a volume")
@@ -53,18 +54,18 @@ class ProceduresTest(ClusterTest):
         self.placeholders = {"VOLUME": volume.address, "DIR": volume.dir, "DISK": "sv01"}
         return self.cluster, volume
 
-    def follow(self, procedure, *, fill=None, instead=None, leaving=None):
+    def follow_and_assert_healthy(self, procedure, *, fill=None, instead=None, leaving=None, finally_do=skip):
         """Runs a procedure, checks the replicas, and returns the output of `larder status`.
 
-        fill     the values of further placeholders
-        instead  maps a command, or the number of a step without a command, to the function that replaces it
-        leaving  a volume server that is no longer part of the store afterwards
+        fill        the values of further placeholders
+        instead     maps a command, or the number of a step without a command, to a replacement function
+        leaving     a volume server that is no longer part of the store afterwards
+        finally_do  a last step, which the page gives in words
         """
         placeholders = self.placeholders | (fill or {})
         with racing():  # A procedure must include all the waiting that it needs.
             output = procedures.run(self.cluster, PAGE, procedure, placeholders, instead)
-            if procedure == REMOVE_ROW:
-                leaving.stop()  # That row ends with "Then disable its service."
+            finally_do()
             status = self.cluster.run_larder("status", exit_status=ANY)
         self.assertEqual(status.exit_status, 0, output + status.stdout)
         self.assertRegex(status.stdout, "(?m)^ready$")
@@ -86,17 +87,26 @@ class ProceduresTest(ClusterTest):
     def test_add_a_volume(self):
         cluster, _ = self.filled_store(volumes=2)
         new = cluster.new_volume()
-        self.follow(ADD_ROW, fill={"NEW": new.address})
+
+        self.follow_and_assert_healthy(ADD_ROW, fill={"NEW": new.address})
+
         self.assertTrue(cluster.files(new))
 
-    def test_retire_a_machine(self):
+    def test_remove_a_volume(self):
         _, volume = self.filled_store()
-        self.assertNotIn(volume.address, self.follow(REMOVE_ROW, leaving=volume))
+
+        # The row ends with "Then disable its service."
+        status = self.follow_and_assert_healthy(REMOVE_ROW, leaving=volume, finally_do=volume.stop)
+
+        self.assertNotIn(volume.address, status)
 
     def test_give_up_a_lost_volume(self):
         _, volume = self.filled_store()
         volume.kill()
-        self.assertNotIn(volume.address, self.follow(GIVE_UP_ROW, leaving=volume))
+
+        status = self.follow_and_assert_healthy(GIVE_UP_ROW, leaving=volume)
+
+        self.assertNotIn(volume.address, status)
 
     def test_replace_a_failed_disk(self):
         cluster, volume = self.filled_store()
@@ -105,12 +115,13 @@ class ProceduresTest(ClusterTest):
         os.mkdir(volume.dir + "/sv01")
 
         # This test has no device. Only clients/manual/test_services.py formats and mounts one.
-        self.follow(SWAP_SECTION, instead={STOP: volume.stop,
-                                           "umount --lazy DIR/DISK": skip,
-                                           r"sed -i '\|\sDIR/DISK\s|d' /etc/fstab": skip,
-                                           FORMAT_AND_MOUNT_STEP: skip,
-                                           "chown larder: DIR/DISK": skip,
-                                           START: volume.start})
+        replacements = {STOP: volume.stop,
+                        "umount --lazy DIR/DISK": skip,
+                        r"sed -i '\|\sDIR/DISK\s|d' /etc/fstab": skip,
+                        FORMAT_AND_MOUNT_STEP: skip,
+                        "chown larder: DIR/DISK": skip,
+                        START: volume.start}
+        self.follow_and_assert_healthy(SWAP_SECTION, instead=replacements)
 
     def test_give_up_a_failed_disk(self):
         cluster, volume = self.filled_store()
@@ -119,7 +130,8 @@ class ProceduresTest(ClusterTest):
         wait_for("the disk is down", lambda: re.search("/sv01 +down", self.current_status()), every=0.1)
 
         # Giving up the disk leaves the volume's other disk unchanged.
-        self.assertRegex(self.follow(GIVE_UP_DISK_ROW), r"/sv01 +given-up")
+        status = self.follow_and_assert_healthy(GIVE_UP_DISK_ROW)
+        self.assertRegex(status, r"/sv01 +given-up")
         self.assertEqual(cluster.files(volume), kept)
         cluster.wait_idle()  # Nothing waits for the disk any more.
 
@@ -143,39 +155,47 @@ class ProceduresTest(ClusterTest):
 
     def test_move_a_subvolume_to_another_disk(self):
         cluster, volume = self.filled_store()
-        self.follow(MOVE_DISK_SECTION, fill={"TARGET": cluster.path("disk")},
-                    instead={STOP: volume.stop, START: volume.start})
+
+        self.follow_and_assert_healthy(MOVE_DISK_SECTION, fill={"TARGET": cluster.path("disk")},
+                                       instead={STOP: volume.stop, START: volume.start})
+
         self.assertNotIn("disk-replaced", cluster.master.log_text())
 
     def test_move_a_volume_to_another_machine(self):
         cluster, volume = self.filled_store()
         new = cluster.new_volume(start=False)
-        output = self.follow(MOVE_SECTION, fill={"TARGET": new.dir, "NEW": new.address},
-                             instead={STOP: volume.stop, START_AT_NEW_ADDRESS_STEP: new.start},
-                             leaving=volume)
-        self.assertIn("at " + new.address, output)
+        replacements = {STOP: volume.stop, START_AT_NEW_ADDRESS_STEP: new.start}
+
+        status = self.follow_and_assert_healthy(MOVE_SECTION, fill={"TARGET": new.dir, "NEW": new.address},
+                                                instead=replacements, leaving=volume)
+
+        self.assertIn("at " + new.address, status)
 
     def test_change_the_address_of_a_volume(self):
         _, volume = self.filled_store()
-        new = "127.0.0.2:%d" % free_port()
+        port = free_port()
+        new_address = f"127.0.0.2:{port}"
 
         def start_at_new_address():
-            volume.argv += ["--listen", "127.0.0.2", "--port", new.split(":")[1], "--base", new]
-            volume.url = "http://" + new
+            volume.argv += ["--listen", "127.0.0.2", "--port", str(port), "--base", new_address]
+            volume.url = "http://" + new_address
             volume.start()
 
-        output = self.follow(MOVE_SECTION, fill={"NEW": new},
-                             instead={STOP: volume.stop,
-                                      "cp -a DIR TARGET": skip,
-                                      START_AT_NEW_ADDRESS_STEP: start_at_new_address})
-        self.assertIn("at " + new, output)
+        replacements = {STOP: volume.stop,
+                        "cp -a DIR TARGET": skip,
+                        START_AT_NEW_ADDRESS_STEP: start_at_new_address}
+        status = self.follow_and_assert_healthy(MOVE_SECTION, fill={"NEW": new_address}, instead=replacements)
+
+        self.assertIn("at " + new_address, status)
 
     def test_move_an_nginx_volume(self):
         if not shutil.which("nginx") and not os.path.exists("/usr/sbin/nginx"):
             self.skipTest("needs nginx")
         cluster, volume = self.filled_store(volumes=2, nginx=True)
-        self.follow(ADD_ROW, fill={"NEW": cluster.new_volume(nginx=True).address})
-        self.follow(REMOVE_ROW, leaving=volume)
+        new = cluster.new_volume(nginx=True)
+
+        self.follow_and_assert_healthy(ADD_ROW, fill={"NEW": new.address})
+        self.follow_and_assert_healthy(REMOVE_ROW, leaving=volume, finally_do=volume.stop)
 
     def test_replace_a_dead_machine(self):
         _, volume = self.filled_store(volumes=2)
@@ -183,7 +203,8 @@ class ProceduresTest(ClusterTest):
         shutil.rmtree(volume.dir)
         volume.start()
         wait_for("the volume is foreign", lambda: "foreign" in self.current_status(), every=0.1)
-        self.follow(REFILL_ROW)
+
+        self.follow_and_assert_healthy(REFILL_ROW)
 
 
 if __name__ == "__main__":

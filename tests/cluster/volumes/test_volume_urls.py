@@ -3,15 +3,17 @@ from harness import ClusterTest
 
 
 class UrlsTest(ClusterTest):
-    def test_several_urls_after_one_option(self):
+    def test_several_urls_may_follow_one_option(self):
         store = self.new_cluster(volumes=3, start=False)
         for volume in store.volumes:
             volume.start()
-        position = store.master.argv.index("--volumes")
+        urls = [volume.url for volume in store.volumes]
+        store.master = store.new_master(volumes=[])  # The harness then adds no --volumes.
         # The list of URLs must end at the next option. "server" is the master's default command.
-        store.master.argv[position:position + 2] = ["-v", *(volume.url for volume in store.volumes),
-                                                    "--grace", "1s", "server"]
+        store.master.argv += ["-v", *urls, "--grace", "1s", "server"]
+
         store.start_master()
+
         self.assertEqual(len(store.admin("/admin/volumes")["volumes"]), 3)
         self.expect(store.put("/k", "v"), 201)
 

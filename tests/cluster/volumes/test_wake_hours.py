@@ -17,13 +17,18 @@ from supervised import ServerTest
 from waiting import wait_for, wait_for_log
 
 MIB = 1 << 20
-INSIDE, OUTSIDE = 1200, 0  # Shifts of the clock, which are too small for the master to distrust it.
+MINUTE = 60
+# These shifts of the clock lead into and out of the hours. They are too small for the master to distrust it.
+INSIDE = 20 * MINUTE
+OUTSIDE = 0
 
 
-def hours(start=900, end=2700):
+def wake_hours_option(start, end):
     """Returns the option for a range that begins and ends so many seconds from now."""
-    return "--wake-hours=" + "-".join(time.strftime("%H:%M", time.localtime(time.time() + seconds))
-                                      for seconds in (start, end))
+    def time_in(seconds):
+        return time.strftime("%H:%M", time.localtime(time.time() + seconds))
+
+    return f"--wake-hours={time_in(start)}-{time_in(end)}"
 
 
 def problems(store):
@@ -31,16 +36,27 @@ def problems(store):
             for problem in store.admin("/admin/status")["problems"]]
 
 
+def scrub_report(store):
+    """In this report, "values" and "bytes" count the objects that the first volume's scrub has read."""
+    return store.admin("/admin/scrub", store.volumes[0])
+
+
+def audit_report(store):
+    return store.admin("/admin/status")["audit"]
+
+
 class Hours(ClusterTest):
-    def store_with_wake_hours(self, *master_options):
-        """Only the volume server has the option."""
+    def setUp(self):
         self.clock = Clock(self.enterContext(tempfile.TemporaryDirectory()) + "/clock")
+
+    def store_with_wake_hours(self, *master_options):
+        """Starts a store that follows self.clock. Only its one volume server has --wake-hours."""
+        hours = wake_hours_option(start=15 * MINUTE, end=45 * MINUTE)
         store = self.new_cluster(volumes=1, subvolumes=1, start=False, master_options=master_options,
-                                 volume_options=["--scrub-days=30", hours()])
+                                 volume_options=["--scrub-days=30", hours])
         self.clock.apply_to(*store.servers())
         store.volumes[0].start()
         store.start_master()
-        self.scrub_report = lambda: store.admin("/admin/scrub", store.volumes[0])
         return store
 
     def test_a_drain_in_the_console_wakes_the_disks(self):
@@ -53,6 +69,7 @@ class Hours(ClusterTest):
             wait_for("the disk rests", lambda: read_age() > 3, every=0.5)
             began = time.monotonic()
             self.expect(console.post("/drain", volume=store.volumes[0].address), 303)
+            # The last read is no older than the drain, with a second of tolerance.
             self.assertLess(read_age(), time.monotonic() - began + 1)
 
     def test_the_scrub_stops_within_a_file_and_continues_there(self):
@@ -60,7 +77,8 @@ class Hours(ClusterTest):
         size = 16 * MIB
 
         def bytes_read():
-            return int(pathlib.Path(f"/proc/{store.volumes[0].pid}/io").read_text().split()[1])
+            _, count, *_ = pathlib.Path(f"/proc/{store.volumes[0].pid}/io").read_text().split()
+            return int(count)
 
         def has_paused():
             before = bytes_read()
@@ -68,7 +86,7 @@ class Hours(ClusterTest):
             return bytes_read() - before < MIB // 4
 
         self.expect(store.put("/large", os.urandom(size)), 201)
-        self.assertEqual(self.scrub_report()["bytes"], 0)
+        self.assertEqual(scrub_report(store)["bytes"], 0)
 
         # The scrub begins inside the hours, and pauses within the file when they end.
         start = bytes_read()
@@ -76,13 +94,14 @@ class Hours(ClusterTest):
         wait_for("a part has been read", lambda: bytes_read() > start + 4 * MIB)
         self.clock.shift(OUTSIDE)
         wait_for("the scrub pauses", has_paused)
-        self.assertEqual((self.scrub_report()["running"], self.scrub_report()["values"], problems(store)),
-                         (True, 0, []))
+        self.assertIs(scrub_report(store)["running"], True)
+        self.assertEqual(scrub_report(store)["values"], 0)
+        self.assertEqual(problems(store), [])
 
         # It continues where it has paused, and does not read the file again.
         self.clock.shift(INSIDE)
-        wait_for("the scrub finishes", lambda: self.scrub_report()["finished"])
-        self.assertEqual(self.scrub_report()["bytes"], size)
+        wait_for("the scrub finishes", lambda: scrub_report(store)["finished"])
+        self.assertEqual(scrub_report(store)["bytes"], size)
         self.assertLess(bytes_read() - start, size + 3 * MIB)
 
     def test_the_audit_follows_the_hours_of_the_volumes(self):
@@ -90,30 +109,33 @@ class Hours(ClusterTest):
         for number in range(100):
             self.expect(store.put(f"/{number}", b"content"), 201)
 
-        def audit():
-            return store.admin("/admin/status")["audit"]
-
+        # The audit begins inside the hours, and pauses when they end.
         self.clock.shift(INSIDE)
-        wait_for("the audit begins", lambda: audit()["keys"], every=0.2)
+        wait_for("the audit begins", lambda: audit_report(store)["keys"], every=0.2)
         self.clock.shift(OUTSIDE)
         wait_for_log(store.master, "audit event=interrupted")
-        self.assertEqual((audit()["running"], audit()["skipped"], problems(store)), (True, 0, []))
+        self.assertIs(audit_report(store)["running"], True)
+        self.assertEqual(audit_report(store)["skipped"], 0)
+        self.assertEqual(problems(store), [])
         self.assertRegex(store.run_larder("status").stdout, "audit +paused until the wake hours")
 
+        # It continues in the next hours.
         self.clock.shift(INSIDE)
         wait_for_log(store.master, "audit event=resumed")
-        wait_for("each key has been checked once", lambda: audit()["keys"] == 100, every=0.2)
+        wait_for("each key has been checked once", lambda: audit_report(store)["keys"] == 100, every=0.2)
 
     def test_a_request_runs_at_once_and_a_late_scrub_is_reported(self):
         store = self.store_with_wake_hours()
         self.expect(store.put("/object", b"content"), 201)
+
+        # The command runs the scrub and the audit outside the hours.
         store.run_larder("scrub", "--wait")
-        self.assertEqual((self.scrub_report()["values"], store.admin("/admin/status")["audit"]["keys"]),
-                         (1, 1))
+        self.assertEqual(scrub_report(store)["values"], 1)
+        self.assertEqual(audit_report(store)["keys"], 1)
 
         # The scrub counts as behind only after it has missed a whole round of --scrub-days=30.
         self.clock.shift(31 * DAY)
-        self.assertNotIn("behind", self.scrub_report())
+        self.assertNotIn("behind", scrub_report(store))
         self.clock.shift(61 * DAY)  # As if the machine had been off during its hours.
         wait_for("the status says what to do",
                  lambda: any("too few for the scrub" in text and "--scrub-days" in text
@@ -124,26 +146,37 @@ class Hours(ClusterTest):
         self.expect(store.put("/object", b"content"), 201)
         self.assertRegex(store.run_larder("status").stdout, r"wake hours +[\d:]+-[\d:]+ .*may sleep")
 
-        # The clock is always outside the hours. A round is behind once it is older than --scrub-days=30.
-        for days, behind in ((0, False), (29, False), (31, True)):
+        def restart_on_day(day):
             store.volumes[0].stop()
-            self.clock.shift(days * DAY)
+            self.clock.shift(day * DAY)
             store.volumes[0].start()
-            wait_for("the round waits", lambda: self.scrub_report()["running"])
-            self.assertEqual("behind" in self.scrub_report(), behind)
+            wait_for("the round waits", lambda: scrub_report(store)["running"])
+
+        # The clock is always outside the hours. A round is behind once it is older than --scrub-days=30.
+        restart_on_day(0)
+        self.assertNotIn("behind", scrub_report(store))
+        restart_on_day(29)
+        self.assertNotIn("behind", scrub_report(store))
+        restart_on_day(31)
+        self.assertIn("behind", scrub_report(store))
 
     def test_the_hours_of_a_volume_that_is_down_do_not_count(self):
         store = self.new_cluster(volumes=2, subvolumes=1, start=False, volume_options=["--wake-hours=2-6"])
-        store.volumes[0].start()
-        store.volumes[1].argv.append("--wake-hours=off")
-        store.volumes[1].start()
+        with_hours, without_hours = store.volumes
+        with_hours.start()
+        without_hours.argv.append("--wake-hours=off")
+        without_hours.start()
         store.start_master()
-        self.assertEqual(store.admin("/admin/status")["audit"]["wake_minutes"], 240)  # From 2:00 to 6:00.
-        store.volumes[0].stop()
-        wait_for("the hours end", lambda: "wake_minutes" not in store.admin("/admin/status")["audit"])
+        self.assertEqual(audit_report(store)["wake_minutes"], 4 * 60)
+
+        with_hours.stop()
+
+        wait_for("the hours end", lambda: "wake_minutes" not in audit_report(store))
 
     def test_different_hours_are_reported(self):
-        store = self.store_with_wake_hours(hours(7200, 9000))
+        hours_of_master = wake_hours_option(start=120 * MINUTE, end=150 * MINUTE)
+        store = self.store_with_wake_hours(hours_of_master)
+
         self.assertRegex("".join(problems(store)), "differ.*Give all servers the same --wake-hours")
 
 
@@ -161,6 +194,7 @@ class Option(ServerTest):
         (machine / "server.conf").write_text("wake-hours = 22 – 4  # at night\n")
         machine.start("--config", "server.conf", "a", "b")
         self.assertEqual(parts_with_option(), {"master", "a", "b"})
+
         machine.restart("a", "b")
         self.assertEqual(parts_with_option(), set())
 

@@ -24,18 +24,25 @@ def zones_and_weights(store, master=None):
             for volume in store.admin("/admin/volumes", master)["volumes"]}
 
 
+def start_with_volumes(store, *volume_options):
+    """Starts a store that has no volume yet, with one volume for each string of options."""
+    volumes = [store.new_volume(start=False, options=["--sync", "none", *text.split()])
+               for text in volume_options]
+    start_together(volumes)
+    store.master = store.new_master()
+    store.start_master()
+
+
 class Zones(ClusterTest):
     def store_with_volumes(self, *options, subvolumes=1):
         """Starts a store with three replicas, and one volume for each string of options."""
         store = self.new_cluster(volumes=0, replicas=3, subvolumes=subvolumes, start=False,
                                  master_options=["--grace", "0"])
-        start_together([store.new_volume(start=False, options=["--sync", "none", *text.split()])
-                        for text in options])
-        store.master = store.new_master()
-        store.start_master()
+        start_with_volumes(store, *options)
         return store
 
-    def fill(self, store, count=24, size=10):
+    def put_objects(self, store, count=24, size=10):
+        """Returns the keys of new objects. Each object is its key, padded with spaces to `size`."""
         keys = [self.key() for _ in range(count)]
         for key in keys:
             self.expect(store.put(key, key.ljust(size)), 201)
@@ -49,7 +56,11 @@ class Zones(ClusterTest):
             zone, _ = zoning[place.split("/")[0]]
             return zone
 
-        return {"".join(sorted(map(zone_of, store.record(key)["volumes"]))) for key in keys}
+        layouts = set()
+        for key in keys:
+            zones = [zone_of(place) for place in store.record(key)["volumes"]]
+            layouts.add("".join(sorted(zones)))
+        return layouts
 
     def assert_balanced(self, store, keys):
         for key in keys:
@@ -60,32 +71,32 @@ class Zones(ClusterTest):
     def test_writes_and_repairs_span_the_zones(self):
         store = self.store_with_volumes("--zone a", "--zone A --weight 2", "--zone b", "--zone b", "--zone c",
                                         "--zone c")
-        first, second = store.volumes[4:]
-        keys = self.fill(store)
+        *_, first_of_c, second_of_c = store.volumes
+        keys = self.put_objects(store)
         self.assertEqual(self.layouts(store, keys), {"abc"})
         self.assert_balanced(store, keys)
 
         # While one volume of zone c is down, the other gets its replicas.
-        first.kill()
-        keys += self.fill(store)
+        first_of_c.kill()
+        keys += self.put_objects(store)
         self.assertEqual(self.layouts(store, keys), {"abc"})
 
         # While both are down, objects still get three replicas, in the other zones.
-        second.kill()
-        wait_state(store, second, "down")
-        narrow = self.fill(store)
+        second_of_c.kill()
+        wait_state(store, second_of_c, "down")
+        narrow = self.put_objects(store)
         self.assertLessEqual(self.layouts(store, narrow), {"aab", "abb"})
-        # "few" would mark a key as under-replicated.
-        self.assertFalse(any(store.record(key).get("few") for key in narrow))
+        for key in narrow:
+            self.assertFalse(store.record(key).get("few"), f"{key} is marked as under-replicated")
 
         # Those replicas move when the zone returns.
-        start_together([first, second])
+        start_together([first_of_c, second_of_c])
         wait_for("the replicas move by themselves", lambda: self.layouts(store, narrow) == {"abc"}, every=0.2)
 
         # A drain keeps every key in all three zones.
-        wait_state(store, first, "up")
-        wait_state(store, second, "up")
-        store.run_larder("drain", "--wait", first.address)
+        wait_state(store, first_of_c, "up")
+        wait_state(store, second_of_c, "up")
+        store.run_larder("drain", "--wait", first_of_c.address)
         self.assertEqual(self.layouts(store, keys + narrow), {"abc"})
         for key in keys + narrow:
             self.assertEqual(sorted(store.places_with(key)), sorted(store.record(key)["volumes"]))
@@ -93,7 +104,7 @@ class Zones(ClusterTest):
     def test_replicas_move_to_a_zone_when_one_of_its_disks_returns(self):
         store = self.store_with_volumes("--zone a", "--zone a", "--zone b", "--zone c", subvolumes=2)
         alone = store.volumes[3]
-        self.fill(store)  # These PUTs create the disks' directories.
+        self.put_objects(store)  # These PUTs create the disks' directories.
         os.rename(alone.dir + "/sv01", store.path("unmounted"))
 
         def disk_state():
@@ -102,7 +113,7 @@ class Zones(ClusterTest):
             return entry["subvolumes"].get("sv01", {}).get("state")
 
         wait_for("the disk is down", lambda: disk_state() == "down")
-        keys = self.fill(store)
+        keys = self.put_objects(store)
         self.assertEqual(self.layouts(store, keys), {"aab", "abc"})
 
         os.rename(store.path("unmounted"), alone.dir + "/sv01")
@@ -114,7 +125,10 @@ class Zones(ClusterTest):
         store = self.store_with_volumes("--zone a --weight 9", "--zone a --weight 9", "--zone b --weight 9",
                                         "--zone b --weight 9", "--zone c --weight 9 --max-value 1k",
                                         "--zone c")
-        keys = self.fill(store, 10, 2000) + self.fill(store, 10, 100000)
+
+        keys = self.put_objects(store, count=10, size=2000)
+        keys += self.put_objects(store, count=10, size=100000)
+
         self.assertIn("too large for it", store.master.log_text())
         self.assertEqual(self.layouts(store, keys), {"abc"})
         self.assertNotIn("event=copied", store.master.log_text())
@@ -125,7 +139,7 @@ class Zones(ClusterTest):
         wait_state(store, store.volumes[0], "up")
 
         # A zone that is full gets no replicas, and the repair does not try to move any there.
-        keys = self.fill(store)
+        keys = self.put_objects(store, count=24)
         self.assertEqual(self.layouts(store, keys), {"aab", "abb"})
         store.run_larder("repair", "--wait")
         self.assertEqual(store.admin("/admin/status")["sweep"]["flagged"], 0)  # No key needs a repair.
@@ -144,24 +158,31 @@ class Zones(ClusterTest):
         heavy.start()
         wait_for("the new weight applies", lambda: zones_and_weights(store)[heavy.address] == ("a", 1000))
         wait_state(store, heavy, "up")
-        before = sum(heavy.address in store.record(key)["volumes"] for key in keys)
+
+        def replicas_on_heavy():
+            return sum(heavy.address in store.record(key)["volumes"] for key in keys)
+
+        before = replicas_on_heavy()
         store.run_larder("rebalance")
         self.assert_balanced(store, keys)
         self.assertEqual(self.layouts(store, keys), {"abc"})
+        self.assertGreater(replicas_on_heavy(), before)
         # With 1000 times the weight of its neighbour, it should have nearly all of the 24 keys.
-        self.assertGreater(sum(heavy.address in store.record(key)["volumes"] for key in keys),
-                           max(before, 20))
+        self.assertGreater(replicas_on_heavy(), 20)
 
     def test_options_that_conflict_or_are_invalid_are_refused(self):
         store = self.store_with_volumes("--zone a", "--weight 500G", "")
         own_zone, own_weight, plain = store.names()
-        self.assertIn("runs with --zone a",
-                      store.run_larder("add-volume", "--zone", "b", own_zone, exit_status=1).stderr)
-        # 500G is 500/1024 of 1T.
-        self.assertIn("runs with --weight 0.488281",
-                      store.run_larder("add-volume", "--weight", "2", own_weight, exit_status=1).stderr)
-        self.assertIn("not a zone name",
-                      store.run_larder("add-volume", "--zone", "a b", plain, exit_status=2).stderr)
+
+        # add-volume cannot override an option of the volume server. 500G is 500/1024 of 1T.
+        refusal = store.run_larder("add-volume", "--zone", "b", own_zone, exit_status=1)
+        self.assertIn("runs with --zone a", refusal.stderr)
+        refusal = store.run_larder("add-volume", "--weight", "2", own_weight, exit_status=1)
+        self.assertIn("runs with --weight 0.488281", refusal.stderr)
+
+        # The command, the master and the volume server refuse invalid values.
+        refusal = store.run_larder("add-volume", "--zone", "a b", plain, exit_status=2)
+        self.assertIn("not a zone name", refusal.stderr)
         self.expect(fetch("POST", store.url + "/admin/add-volume?weight=0", plain.encode()), 400)
         refusal = run_command(BIN + "/larder-volume", "--dir", store.path("unused"), "--port", "0",
                               "--weight", "heavy", exit_status=2)
@@ -187,26 +208,36 @@ class Zones(ClusterTest):
         store.run_larder("backup", store.path("backup"))
         store.run_larder("add-volume", "--zone", "b", store.volumes[3].address)
         store.run_larder("add-volume", "--zone", "c", "--weight", "3", store.new_volume(nginx=True).address)
-        keys = self.fill(store)
+        keys = self.put_objects(store)
         expected = zones_and_weights(store)
-        # The volumes keep a list of the store's members, from which the recovery learns the zones and weights
-        # that the backup lacks.
-        wait_for("the member list is stored", lambda: b'"zone":"c"' in fetch(
-            "GET", store.volumes[0].url + "/admin/members", headers={"Larder-Internal": "1"}).body)
 
-        for command in (["restore", store.path("backup")],
-                        ["rebuild", "--volumes", ",".join(store.names()), "--subvolumes", "1"]):
+        def member_list():
+            url = store.volumes[0].url + "/admin/members"
+            return fetch("GET", url, headers={"Larder-Internal": "1"}).body
+
+        def replace_index_by(*command):
             store.master.stop()
             shutil.rmtree(store.path("index"))
             store.run_larder(*command, "--db", store.path("index"))
             store.master = store.new_master(volumes=[])
             store.start_master(ready=False)
-            if command[0] == "restore":
-                store.run_larder("verify", "--repair")
+
+        def assert_recovered():
             store.wait_master_ready()
             self.assertEqual(zones_and_weights(store), expected)
             self.assertEqual(self.layouts(store, keys), {"abc"})
             self.assert_balanced(store, keys)
+
+        # The volumes keep a list of the store's members, from which the recovery learns the zones and weights
+        # that the backup lacks.
+        wait_for("the member list is stored", lambda: b'"zone":"c"' in member_list())
+
+        replace_index_by("restore", store.path("backup"))
+        store.run_larder("verify", "--repair")
+        assert_recovered()
+
+        replace_index_by("rebuild", "--volumes", ",".join(store.names()), "--subvolumes", "1")
+        assert_recovered()
 
     def test_all_shards_learn_of_a_change(self):
         store = Shards(shards=2, volumes=2, replicas=1, volume_options=["--zone", "a"])
@@ -227,10 +258,7 @@ class MultipartZones(S3Test):
     def test_a_completed_upload_spans_the_zones(self):
         """By weight alone, both replicas would almost always go to zone a."""
         store = self.new_cluster(**with_endpoint(volumes=0, replicas=2, subvolumes=1, start=False))
-        start_together([store.new_volume(start=False, options=["--sync", "none", *text.split()])
-                        for text in ("--zone a --weight 100", "--zone a --weight 100", "--zone b")])
-        store.master = store.new_master()
-        store.start_master()
+        start_with_volumes(store, "--zone a --weight 100", "--zone a --weight 100", "--zone b")
         self.use_new_bucket(store.master)
 
         key = self.bucket + "/joined"
@@ -245,11 +273,13 @@ class MultipartZones(S3Test):
 class FollowerZones(MastersTest):
     def test_zones_and_weights_reach_a_follower(self):
         store = self.new_masters(masters=2, volumes=4, replicas=2, volume_options=["--zone", "a"])
-        follower, names = store.followers()[0], store.names()
+        follower = store.followers()[0]
+        heavy, *others = store.names()
 
         # A weight can be set through the follower, which then has every zone and weight.
-        store.run_larder("add-volume", "-m", follower.url, "--weight", "3", names[0])
-        expected = {name: ("a", 3 if name == names[0] else 1) for name in names}
+        store.run_larder("add-volume", "-m", follower.url, "--weight", "3", heavy)
+        expected = {name: ("a", 1) for name in others}
+        expected[heavy] = ("a", 3)
         wait_for("the follower has the zones and weights",
                  lambda: zones_and_weights(store, follower) == expected)
 

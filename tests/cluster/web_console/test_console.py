@@ -2,7 +2,8 @@
 
 The console is a client of the master, and responds with 502 if the master refuses a request or is
 unavailable. A form that succeeds gets the redirect 303. console.post() adds the token that the console's
-forms carry against forged requests. console.shows() waits until the overview page has the given words.
+forms carry against forged requests. console.wait_for_text() watches the overview page.
+console.links(page, beginning) returns those links of a page that have the given beginning.
 """
 import os
 import pathlib
@@ -58,52 +59,64 @@ class PagesTest(ClusterTest):
             self.assertRegex(response.headers["content-disposition"],
                              r"^attachment(; filename\*=UTF-8''[\w%.]+)?$")
 
-    def test_pages_of_a_folder(self):
+    def test_the_pages_of_a_folder_have_every_key_once(self):
         keys = [f"/many/{number:03}" for number in range(205)]  # A page has 200 rows.
         for key in keys:
             self.expect(self.cluster.put(key, "x"), 201)
 
-        first = "/keys?prefix=many/"
-        second, = self.console.links(first, "/keys?prefix=/many/&start")
-        self.assertEqual(self.console.links(first, "/download") + self.console.links(second, "/download"),
-                         ["/download?key=" + key for key in keys])
+        first_page = "/keys?prefix=many/"
+        (second_page,) = self.console.links(first_page, "/keys?prefix=/many/&start")
+
+        downloads = self.console.links(first_page, "/download") + self.console.links(second_page, "/download")
+        self.assertEqual(downloads, ["/download?key=" + key for key in keys])
 
     def test_reserved_and_invalid_keys_are_refused(self):
-        # Keys below /admin/ are reserved, and %61 is "a". The other keys have a NUL or are too long.
-        for key in ("/admin/checkpoint", "%61dmin/status", "a%00b", "x" * KEY_CAPACITY, "x" * 5000):
-            self.expect(self.console.get("/download?key=" + key), 400)
-            self.expect(self.console.get("/keys?prefix=" + key), 400)
+        keys = {"reserved": "/admin/checkpoint",
+                "reserved, with an escaped letter": "%61dmin/status",
+                "with a NUL": "a%00b",
+                "one byte too long": "x" * KEY_CAPACITY,
+                "far too long": "x" * 5000}
+        for case, key in keys.items():
+            with self.subTest(case):
+                self.expect(self.console.get("/download?key=" + key), 400)
+                self.expect(self.console.get("/keys?prefix=" + key), 400)
+
+    def test_a_missing_object_is_not_found(self):
         self.expect(self.console.get("/download?key=absent"), 404)
 
-    def test_other_sites_are_refused(self):
-        console, volume = self.console, self.cluster.volumes[0].address
-
-        # Only a local Host is served.
-        self.expect(raw(console.port, get_request("/", "localhost:8")), 200)
+    def test_only_a_local_host_header_is_served(self):
+        self.expect(raw(self.console.port, get_request("/", host="localhost:8")), 200)
         for host in ("other.test", "localhost.other.test", ""):
-            self.expect(raw(console.port, get_request("/", host)), 403)
+            self.expect(raw(self.console.port, get_request("/", host=host)), 403)
 
-        # An action needs a POST with the console's own origin and token.
+    def test_an_action_needs_a_post_with_the_consoles_origin_and_token(self):
+        volume = self.cluster.volumes[0].address
+
         for origin in ("null", "http://other.test", self.cluster.url):
-            self.expect(console.post("/drain", {"Origin": origin}, volume=volume), 403)
-        for token in ("", "0" * 64, "0" * 65):
-            self.expect(console.post("/drain", token=token, volume=volume), 403)
-        self.expect(console.get("/drain?volume=" + volume), 404)
+            self.expect(self.console.post("/drain", {"Origin": origin}, volume=volume), 403)
+        for token in ("", "0" * 64, "0" * 65):  # A token has 64 digits.
+            self.expect(self.console.post("/drain", token=token, volume=volume), 403)
+        self.expect(self.console.get("/drain?volume=" + volume), 404)
         self.assertNotEqual(self.cluster.admin("/admin/volumes")["volumes"][0]["state"], "draining")
 
-        # Another site may link to a page, but not to a download.
-        link = {"Sec-Fetch-Site": "cross-site", "Sec-Fetch-Dest": "document"}
-        self.expect(console.get("/download?key=a", link), 403)
-        self.assertIn("default-src 'none'",
-                      self.expect(console.get("/", link), 200).headers["content-security-policy"])
+        self.expect(self.console.post("/repair", {"Origin": self.console.url}), 303)
 
-        self.expect(console.post("/repair", {"Origin": console.url}), 303)
+    def test_another_site_may_link_to_a_page_but_not_to_a_download(self):
+        from_another_site = {"Sec-Fetch-Site": "cross-site", "Sec-Fetch-Dest": "document"}
+
+        self.expect(self.console.get("/download?key=a", from_another_site), 403)
+
+        page = self.expect(self.console.get("/", from_another_site), 200)
+        self.assertIn("default-src 'none'", page.headers["content-security-policy"])
 
     def test_event_streams_are_limited_so_that_pages_are_still_served(self):
-        # This is one stream more than the limit.
-        streams = [self.enterContext(Raw(self.console.port, 60)) for _ in range(25)]
-        self.assertEqual([stream.send(get_request("/events?prefix=/new/")).head()[0] for stream in streams],
-                         [200] * STREAMS_MAX + [503])
+        streams = [self.enterContext(Raw(self.console.port, timeout=60)) for _ in range(STREAMS_MAX + 1)]
+        statuses = []
+        for stream in streams:
+            stream.send(get_request("/events?prefix=/new/"))
+            status, _ = stream.head()
+            statuses.append(status)
+        self.assertEqual(statuses, [200] * STREAMS_MAX + [503])
 
         # Pages are still served, and the streams get their events.
         self.expect(self.console.get(), 200)
@@ -121,7 +134,7 @@ class PagesTest(ClusterTest):
         wait_for("streams without a reader end", accepts_a_stream)
         self.console.stop()
 
-    def test_a_port_that_is_taken(self):
+    def test_a_second_console_on_the_same_port_advises_another_port(self):
         self.assertIn(self.console.url + "/\n", self.console.log_text())
 
         refusal = self.cluster.run_larder("console", "--port", self.console.port, exit_status=1)
@@ -135,9 +148,8 @@ class PagesTest(ClusterTest):
         opener.chmod(0o700)
         opened.touch()
 
-        # The cases are: no terminal, no display, --no-open, and finally a terminal with a display.
-        for open_channel, display, options in ((os.pipe, "x", []), (os.openpty, "", []),
-                                               (os.openpty, "x", ["--no-open"]), (os.openpty, "x", [])):
+        def start_and_stop_console(open_channel, display, options=()):
+            """Runs a console whose output is a pipe or a terminal, and returns the URL that it prints."""
             ours, theirs = open_channel()
             argv = [BIN + "/larder", "console", "-m", self.cluster.url, "--port", "0", *options]
             env = {"PATH": self.cluster.dir + ":" + os.defpath, "DISPLAY": display}
@@ -146,35 +158,48 @@ class PagesTest(ClusterTest):
                 os.close(theirs)
                 url = lines.readline()
                 process.terminate()
+            return url
 
-        # Only the last case has opened a browser.
-        self.assertEqual(wait_for("it is opened", opened.read_text), url)
+        start_and_stop_console(os.pipe, display="x")
+        start_and_stop_console(os.openpty, display="")
+        start_and_stop_console(os.openpty, display="x", options=["--no-open"])
+        url = start_and_stop_console(os.openpty, display="x")
+
+        # The fake xdg-open has recorded only the URL of the last console.
+        self.assertEqual(wait_for("a browser is opened", opened.read_text), url)
+
+
+def sizes_in(text):
+    """Returns the bytes of each size in a text, such as "1.5 GiB"."""
+    units = {"K": 1 << 10, "M": 1 << 20, "G": 1 << 30, "T": 1 << 40, "P": 1 << 50}
+    return [float(number) * units[unit] for number, unit in re.findall(r"([\d.]+)\s([KMGTP])iB", text)]
 
 
 class CodedSpaceTest(ClusterTest):
-    def free_space(self, code):
-        """Returns what the overview of three volumes says about free space, and the sizes in that text."""
-        cluster = self.new_cluster(volumes=3, subvolumes=1, master_options=["--erasure", code])
+    def free_space_text(self, erasure_code):
+        """Starts a store of three volumes, and returns what its overview says about free space."""
+        cluster = self.new_cluster(volumes=3, subvolumes=1, master_options=["--erasure", erasure_code])
         with Console(cluster) as console:
             console.wait_for_text("with 3 replicas")
-            text = re.search("Room for more data(.*)", console.text())[1]
-        return text, [float(number) * 1024 ** "KMGTP".index(unit)
-                      for number, unit in re.findall(r"([\d.]+)\s([KMGTP])iB", text)]
+            return re.search("Room for more data(.*)", console.text())[1]
 
-    def test_large_objects_come_first(self):
-        text, sizes = self.free_space("2+1")
+    def test_the_space_for_large_objects_comes_first(self):
+        text = self.free_space_text(erasure_code="2+1")
+
         self.assertRegex(text, r"^[\d.]+\s.iBof large objects.* of small objects, with 3 replicas each")
         # With 2+1, an object takes 1.5 times its size, which is half of what three replicas take.
-        self.assertAlmostEqual(sizes[0] / sizes[1], 2, delta=0.25)
+        for_large_objects, for_small_objects, *_ = sizes_in(text)
+        self.assertAlmostEqual(for_large_objects / for_small_objects, 2, delta=0.25)
 
     def test_a_code_with_too_few_volumes_promises_nothing(self):
-        text, sizes = self.free_space("4+2")
+        text = self.free_space_text(erasure_code="4+2")
+
         self.assertNotIn("large objects", text)
-        self.assertEqual(sizes[0], sizes[1])
+        headline, with_replicas, *_ = sizes_in(text)
+        self.assertEqual(headline, with_replicas)
 
 
 class StoreTest(ClusterTest):
-
     def test_the_overview_follows_scrubs_drains_and_failures(self):
         cluster = self.new_cluster(volumes=2, subvolumes=1)
         console = self.enterContext(Console(cluster))
@@ -223,7 +248,7 @@ class StoreTest(ClusterTest):
         cluster = self.new_cluster(volumes=2, subvolumes=1, start=False)
         if run_command(*own_disk, cluster.volumes[0].dir, "true", exit_status=ANY).exit_status:
             self.skipTest("this user cannot mount a file system")
-        cluster.volumes[0].argv[:0] = [*own_disk, cluster.volumes[0].dir]
+        cluster.volumes[0].argv = [*own_disk, cluster.volumes[0].dir, *cluster.volumes[0].argv]
         for volume in cluster.volumes:
             volume.start()
         cluster.start_master()
@@ -241,24 +266,33 @@ class StoreTest(ClusterTest):
         cluster = self.new_cluster(volumes=1)
         console = self.enterContext(Console(cluster))
         cluster.master.pause()
-        with Raw(console.port, 60) as waiting:
-            waiting.send(get_request("/"))
+
+        with Raw(console.port, timeout=60) as waiting:
+            waiting.send(get_request("/"))  # The overview needs the master, but the script does not.
             self.expect(console.get("/console.js"), 200)
-            self.assertIn(b"in time", self.expect(waiting.answer(), 502).body)
+
+            overview = self.expect(waiting.answer(), 502)
+            self.assertIn(b"in time", overview.body)
+
+    def test_an_empty_object_is_downloaded(self):
+        s3_port = free_port()
+        cluster = self.new_cluster(volumes=1, master_options=["--s3", str(s3_port)])
+        console = self.enterContext(Console(cluster))
+        self.expect(fetch("PUT", f"http://127.0.0.1:{s3_port}/bucket", b""), 200)
+        self.expect(fetch("PUT", f"http://127.0.0.1:{s3_port}/bucket/empty", b""), 200)
+
+        download = self.expect(console.get("/download?key=bucket/empty"), 200)
+
+        self.assertEqual(download.body, b"")
 
     def test_downloads_go_at_the_pace_of_their_readers(self):
-        port = free_port()
-        cluster = self.new_cluster(volumes=1, master_options=["--s3", str(port)])
+        cluster = self.new_cluster(volumes=1, master_options=["--s3", str(free_port())])
         console = self.enterContext(Console(cluster))
-        for path in ("bucket", "bucket/empty"):
-            self.expect(fetch("PUT", f"http://127.0.0.1:{port}/{path}", b""), 200)
-        self.assertEqual(self.expect(console.get("/download?key=bucket/empty"), 200).body, b"")
-
         value = os.urandom(MIB) * 64
         self.expect(cluster.put("/large", value), 201)
 
         # Four downloads of 64 MiB stall after their headers.
-        readers = [self.enterContext(Raw(console.port, 60, rcvbuf=65536)) for _ in range(4)]
+        readers = [self.enterContext(Raw(console.port, timeout=60, rcvbuf=65536)) for _ in range(4)]
         for reader in readers:
             _, headers = reader.send(get_request("/download?key=large")).head()
             self.assertEqual(headers["content-length"], str(len(value)))
@@ -268,18 +302,20 @@ class StoreTest(ClusterTest):
                 return reader.buffer + stream.read()
 
         # One reader leaves, and another gets everything, without the console holding it in memory.
-        readers[0].close()
-        self.assertTrue(rest(readers[1]) == value)
+        leaving, finishing, interrupted, _ = readers
+        leaving.close()
+        self.assertTrue(rest(finishing) == value)
         if not SANITIZED:
             self.assertLess(console.peak_memory(), 40 * MIB)
 
         # A download breaks off if the master fails.
         cluster.master.kill()
-        self.assertLess(len(rest(readers[2])), len(value))
+        self.assertLess(len(rest(interrupted)), len(value))
         console.stop()
 
-    def test_credentials_and_tls(self):
-        ca, secret = Authority(), Secret()
+    def test_the_console_needs_the_ca_an_access_key_and_for_a_scrub_the_cluster_secret(self):
+        ca = Authority()
+        secret = Secret()
         keys = ["--credentials", file_with("me only-for-this-test admin\n")]
         both = ca.options() + secret.options
         cluster = self.new_cluster(volumes=1, master_options=both + keys, volume_options=both)
@@ -302,12 +338,13 @@ class StoreTest(ClusterTest):
 
 @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
 class SeveralMastersTest(MastersTest):
-
     def test_the_leader_is_shown(self):
         cluster = self.new_masters(masters=2, etcds=1, volumes=1)
-        writer = cluster.writer()
+        leader = cluster.writer()
         follower = cluster.followers()[0]
         console = self.enterContext(Console(cluster, "-m", follower.url))
-        console.wait_for_text(" at " + writer.url)
-        writer.stop()
+        console.wait_for_text(" at " + leader.url)
+
+        leader.stop()
+
         console.wait_for_text(" at " + follower.url)
