@@ -14,14 +14,17 @@ from harness import fetch
 from masters import MastersTest
 from waiting import wait_for
 
-ADDRESSES = ["127.0.0.%d:3000" % number for number in (11, 12, 13)]
-IDS = [digit * 32 for digit in "123"]
+ADDRESSES = ["127.0.0.11:3000", "127.0.0.12:3000", "127.0.0.13:3000"]
+FIRST, SECOND, THIRD = ADDRESSES
+IDS = ["1" * 32, "2" * 32, "3" * 32]
+PLAIN = {}  # A machine whose entry has only its ID, its address and one volume.
 
 
 class OneMaster(MastersTest):
     """The test writes the rosters itself, because a real store passes through most states quickly."""
 
     def setUp(self):
+        """Starts a master with three volumes, and no roster."""
         self.secret = Secret()
         self.revision = 0
         self.cluster = self.new_cluster(subvolumes=1, master_options=self.secret.options,
@@ -32,8 +35,10 @@ class OneMaster(MastersTest):
         columns = zip(IDS, ADDRESSES, self.cluster.names(), extras)
         machines = [{"id": machine_id, "address": address, "volumes": volume, **extra}
                     for machine_id, address, volume, extra in columns]
+
         # The PUT must name the log and the revision of the stored roster, or 0 for both if there is none.
-        target = "/admin/machines?log=%d&revision=%d" % (self.revision > 0, self.revision)
+        log = 1 if self.revision else 0
+        target = f"/admin/machines?log={log}&revision={self.revision}"
         self.revision += 1
         roster = {"store": "f" * 32, "log": 1, "revision": self.revision, "mode": "single", "replicas": 3,
                   "founder": IDS[0], "machines": machines, **fields}
@@ -52,73 +57,98 @@ class OneMaster(MastersTest):
             return failover_metrics(fetch("GET", self.cluster.url + "/admin/metrics").body)
         wait_for(f"the failover metrics are {wanted=} and {ready=}", lambda: metrics() == (wanted, ready))
 
-    def test_each_state_has_its_advice(self):
-        first, second, third = ADDRESSES
-
-        # The status of a single machine does not mention availability.
+    def test_the_status_of_a_single_machine_does_not_mention_availability(self):
         self.assertNotIn("availability", self.status())
-        self.store_roster({"volumes": ",".join(self.cluster.names()), "no_etcd": "etcd is missing"},
-                          failover=True)
+
+        all_volumes = ",".join(self.cluster.names())
+        self.store_roster({"volumes": all_volumes, "no_etcd": "etcd is missing"}, failover=True)
+
         self.assertNotRegex(self.status(), "availability|MACHINE|etcd")
 
-        # Two machines are too few for failover.
-        self.store_roster({"volumes": ",".join(self.cluster.names()[::2])}, {}, failover=True)
-        text = self.await_phrases(f"\navailability: the store stops if {first} fails\n",
-                                  f"\n  Only {first} serves clients.\n", "needs a third machine")
-        # Each row of the table of machines has the address, the master's role and the state of etcd.
-        self.assertRegex(text, rf"\n{first} +single +none\n{second} +none +none\n")
+    def test_two_machines_are_too_few_for_failover(self):
+        first_volume, _, third_volume = self.cluster.names()
 
-        # Failover has not been chosen yet, or is turned off.
-        self.store_roster({}, {})
+        self.store_roster({"volumes": f"{first_volume},{third_volume}"}, PLAIN, failover=True)
+
+        text = self.await_phrases(f"\navailability: the store stops if {FIRST} fails\n",
+                                  f"\n  Only {FIRST} serves clients.\n", "needs a third machine")
+        # Each row of the table of machines has the address, the master's role and the state of etcd.
+        self.assertRegex(text, rf"\n{FIRST} +single +none\n{SECOND} +none +none\n")
+
+    def test_a_store_that_has_not_chosen_failover_is_told_how_to(self):
+        self.store_roster(PLAIN, PLAIN)  # The third volume belongs to no machine of the roster.
+
         self.await_phrases("The volumes on 127.0.0.1 belong to an older release",
                            "'larder server --failover' once")
         self.await_metrics(wanted=0, ready=0)
-        self.store_roster({}, {}, {}, failover=False)
+
+    def test_the_status_says_that_failover_is_turned_off(self):
+        self.store_roster(PLAIN, PLAIN, PLAIN, failover=False)
+
         self.await_phrases("Failover is turned off")
 
-        # Failover is wanted, but something prevents it.
-        self.store_roster({}, {"no_etcd": "etcd is missing; install it"}, {"no_master": "its port is in use"},
-                          failover=True, failure="a port is blocked")
-        self.await_phrases("ready\n", f"{second} cannot run etcd: etcd is missing; install it.\n",
-                           f"{third} cannot run a master: its port is in use.\n",
+    def test_everything_that_prevents_failover_is_named(self):
+        self.store_roster(PLAIN, {"no_etcd": "etcd is missing; install it"},
+                          {"no_master": "its port is in use"}, failover=True, failure="a port is blocked")
+
+        self.await_phrases("ready\n", f"{SECOND} cannot run etcd: etcd is missing; install it.\n",
+                           f"{THIRD} cannot run a master: its port is in use.\n",
                            "will be repeated: a port is blocked.\n")
         self.await_metrics(wanted=1, ready=0)
         with Console(self.cluster, "--secret", self.secret.path) as console:
-            console.wait_for_text(f"The store stops if {first} fails.")
-            console.wait_for_text(f"{second} cannot run etcd")
+            console.wait_for_text(f"The store stops if {FIRST} fails.")
+            console.wait_for_text(f"{SECOND} cannot run etcd")
 
-        # The cluster is forming, is dissolving, or lacks a machine, whose volume is down.
-        self.store_roster({}, {}, {}, failover=True, mode="forming", seats=IDS)
-        self.assertRegex(self.await_phrases("forming a cluster"), rf"\n{third} +none +starting\n")
-        self.store_roster({}, {"stopped": True}, {}, failover=False, mode="dissolving", seats=IDS)
-        self.await_phrases(f"dissolving, and waits for the master on {third} to stop")
-        self.store_roster({}, {}, {}, failover=True)
+    def test_the_status_follows_a_cluster_that_forms_and_dissolves(self):
+        self.store_roster(PLAIN, PLAIN, PLAIN, failover=True, mode="forming", seats=IDS)
+        text = self.await_phrases("forming a cluster")
+        self.assertRegex(text, rf"\n{THIRD} +none +starting\n")
+
+        self.store_roster(PLAIN, {"stopped": True}, PLAIN, failover=False, mode="dissolving", seats=IDS)
+        self.await_phrases(f"dissolving, and waits for the master on {THIRD} to stop")
+
+    def test_a_machine_whose_volume_is_down_counts_as_missing(self):
+        self.store_roster(PLAIN, PLAIN, PLAIN, failover=True)
+
         self.cluster.volumes[2].kill()
-        self.await_phrases(f"the store stops if {first} or {second} fails",
-                           f"Start {third}, or replace a lost machine")
+
+        self.await_phrases(f"the store stops if {FIRST} or {SECOND} fails",
+                           f"Start {THIRD}, or replace a lost machine")
 
 
 class HandMadeCluster(MastersTest):
     """The masters and etcd are started without `larder server`, so there is no roster."""
 
-    def test_what_can_be_known_without_a_roster(self):
-        cluster = self.new_masters(masters=2, etcds=1, volumes=1)
+    def setUp(self):
+        self.cluster = self.new_masters(masters=2, etcds=1, volumes=1)
+        self.follower = self.cluster.masters[1]
 
-        def status():
-            return cluster.run_larder("status", exit_status=ANY).stdout
+    def status(self):
+        return self.cluster.run_larder("status", exit_status=ANY).stdout
 
-        text = await_status(status, "availability: another master can take over, but",
+    def test_a_single_member_of_etcd_is_too_few(self):
+        text = await_status(self.status, "availability: another master can take over, but",
                             "1 of the 1 members of etcd in --cluster is healthy", "etcd needs three members")
-        self.assertNotIn("MACHINE", text)
 
-        cluster.masters[1].stop()
-        await_status(status, "the store stops if its only master with the index fails",
+        self.assertNotIn("MACHINE", text)  # Without a roster, there is no table of machines.
+
+    def test_a_stopped_follower_is_noticed(self):
+        await_status(self.status, "availability: another master can take over, but")
+
+        self.follower.stop()
+
+        await_status(self.status, "the store stops if its only master with the index fails",
                      "No other master is known to be running")
 
-        cluster.masters[1].argv.append("--protect")
-        cluster.masters[1].start()
-        await_status(status, "the masters' options differ: ", "--protect")
+    def test_different_options_are_named(self):
+        self.follower.stop()
+        self.follower.argv.append("--protect")
+        self.follower.start()
 
-        cluster.etcds[0].kill()
-        text = await_status(status, "reaches no quorum", "majority of etcd's nodes")
+        await_status(self.status, "the masters' options differ: ", "--protect")
+
+    def test_the_loss_of_etcd_is_reported_without_advising_sole_master(self):
+        self.cluster.etcds[0].kill()
+
+        text = await_status(self.status, "reaches no quorum", "majority of etcd's nodes")
         self.assertNotIn("--sole-master", text)

@@ -1,4 +1,8 @@
-"""An error names its real cause, and its advice fits that cause."""
+"""An error names its real cause, and its advice fits that cause.
+
+`self.cluster` provides a temporary directory, in which the programs run, and a master that is not started.
+The option -d names a server's directory, and -p its port, where 0 means any free port.
+"""
 import os
 import re
 import shlex
@@ -36,43 +40,64 @@ class CauseTest(ClusterTest):
 
 
 class StartTest(CauseTest):
-    def test_listening(self):
-        with socket.create_server(("127.0.0.1", 0)) as taken:
-            port = taken.getsockname()[1]
-            for name in ("larder-master", "larder-volume"):
-                self.assertIn("another program listens", self.refusal(name, "-d", name + ".d", "-p", port))
-            self.assertIn("in --s3", self.refusal("larder-master", "-d", "db", "-p", 0, "--s3", port))
-            self.assertIn("another program listens",
-                          self.refusal("larder", "console", "-m", self.cluster.url, "-p", port))
+    def test_a_port_that_is_in_use_is_named(self):
+        taken = self.enterContext(socket.create_server(("127.0.0.1", 0)))
+        _, port = taken.getsockname()
 
-    def test_the_path_of_the_index(self):
+        for name in "larder-master", "larder-volume":
+            errors = self.refusal(name, "-d", name + ".d", "-p", port)
+            self.assertIn("another program listens", errors)
+
+        errors = self.refusal("larder-master", "-d", "db", "-p", 0, "--s3", port)
+        self.assertIn("in --s3", errors)
+
+        errors = self.refusal("larder", "console", "-m", self.cluster.url, "-p", port)
+        self.assertIn("another program listens", errors)
+
+    def index_refusal(self, path, user=None):
+        return self.refusal("larder-master", "--db", path, "-p", 0, user=user)
+
+    def test_an_unusable_path_of_the_index_is_explained(self):
         Path(self.cluster.path("file")).touch()
         os.symlink("nowhere", self.cluster.path("link"))
-        for path, cause in (("a/b/db", "mkdir -p a/b"), ("file", "file is not a directory"),
-                            ("file/db", "file is not a directory"), ("link", "symbolic link")):
-            self.assertIn(cause, self.refusal("larder-master", "--db", path, "-p", 0))
+
+        self.assertIn("mkdir -p a/b", self.index_refusal("a/b/db"))
+        self.assertIn("file is not a directory", self.index_refusal("file"))
+        self.assertIn("file is not a directory", self.index_refusal("file/db"))
+        self.assertIn("symbolic link", self.index_refusal("link"))
 
     @unittest.skipIf(os.getuid(), "it needs root")
-    def test_files_of_another_user(self):
-        self.cluster.master.start().stop()  # This creates "index" as root.
-        for path, cause in (("index", "owned by root.*chown -R nobody index"),
-                            ("new", "install -d -o nobody new")):
-            self.assertRegex(self.refusal("larder-master", "--db", path, "-p", 0, user=NOBODY), cause)
+    def test_an_index_of_another_user_gets_the_advice_to_chown_it(self):
+        self.cluster.master.start()  # This creates "index" as root.
+        self.cluster.master.stop()
+
+        self.assertRegex(self.index_refusal("index", user=NOBODY), "owned by root.*chown -R nobody index")
 
         # The directory now belongs to the user, but the files in it do not.
         os.chown(self.cluster.path("index"), NOBODY, NOBODY)
-        self.assertRegex(self.refusal("larder-master", "--db", "index", "-p", 0, user=NOBODY),
-                         "index/LOCK.*chown -R")
+        self.assertRegex(self.index_refusal("index", user=NOBODY), "index/LOCK.*chown -R")
 
+    @unittest.skipIf(os.getuid(), "it needs root")
+    def test_an_index_that_the_user_may_not_create_gets_the_command_that_creates_it(self):
+        self.assertIn("install -d -o nobody new", self.index_refusal("new", user=NOBODY))
+
+    @unittest.skipIf(os.getuid(), "it needs root")
+    def test_an_unreadable_file_does_not_get_the_advice_to_create_it(self):
         Path(self.cluster.path("private")).touch(0o600)
-        for option in ("--secret", "--credentials", "--tls-ca", "--config"):
-            errors = self.refusal("larder", "ls", "-m", self.cluster.url, option, "private", user=NOBODY)
-            self.assertIn("may not read private", errors)
-            self.assertNotIn("openssl rand", errors)
 
-    def setup_refusal(self, mode, *arguments):
+        for option in ("--secret", "--credentials", "--tls-ca", "--config"):
+            with self.subTest(option):
+                errors = self.refusal("larder", "ls", "-m", self.cluster.url, option, "private", user=NOBODY)
+                self.assertIn("may not read private", errors)
+                self.assertNotIn("openssl rand", errors)
+
+    def setup_refusal(self, *arguments, root_mode):
         """Runs `larder server` as another user, who sees an empty /root with this mode."""
-        script = f"""exec 3<"$0"; cd /; ip link set lo up; mount -t tmpfs -o mode={mode} none /root
+        # The program is opened first, because its directory may be below /root.
+        script = f"""exec 3<"$0"
+                     cd /
+                     ip link set lo up
+                     mount -t tmpfs -o mode={root_mode} none /root
                      exec setpriv --reuid {NOBODY} /proc/self/fd/3 server --setup-only "$@" """
         return run_command("unshare", "--mount", "--net", "sh", "-ec", script, BIN + "/larder", *arguments,
                            exit_status=FAILURE).stderr
@@ -80,39 +105,52 @@ class StartTest(CauseTest):
     @unittest.skipIf(os.getuid(), "it needs root")
     def test_a_directory_of_root_names_the_id_for_a_container(self):
         for path in "/root", "/root/store":
-            self.assertRegex(self.setup_refusal("755", path), f"owned by root.*to user {NOBODY}")
+            errors = self.setup_refusal(path, root_mode="755")
+            self.assertRegex(errors, f"owned by root.*to user {NOBODY}")
 
     @unittest.skipIf(os.getuid(), "it needs root")
-    def test_a_home_that_systemd_hides(self):
-        errors = self.setup_refusal("000", "--machines=a,b,c", "--secret=/root/secret", "/absent")
+    def test_a_home_that_systemd_hides_does_not_get_the_advice_to_chmod(self):
+        # systemd's ProtectHome= puts an empty directory without any permission there.
+        errors = self.setup_refusal("--machines=a,b,c", "--secret=/root/secret", "/absent", root_mode="000")
+
         self.assertIn("systemd hides /root", errors)
         self.assertNotIn("chmod", errors)
 
-    def test_a_privileged_port(self):
-        first = Path("/proc/sys/net/ipv4/ip_unprivileged_port_start")
-        if first.exists() and int(first.read_text()) <= 1:
+    def test_a_privileged_port_names_the_capability(self):
+        first_unprivileged = Path("/proc/sys/net/ipv4/ip_unprivileged_port_start")
+        if first_unprivileged.exists() and int(first_unprivileged.read_text()) <= 1:
             self.skipTest("every user may listen on every port here")
         os.mkdir(self.cluster.path("own"))
         os.chmod(self.cluster.path("own"), 0o777)
-        for name, *args in (("larder-master", "-p", 1), ("larder-master", "-p", 0, "--s3", 1),
-                            ("larder-volume", "-p", 1)):
-            self.assertIn("CAP_NET_BIND_SERVICE",
-                          self.refusal(name, "-d", "own/" + name, "--listen", "127.0.0.1", *args,
-                                       user=None if os.getuid() else NOBODY))
+        ordinary_user = NOBODY if os.getuid() == 0 else None
 
-    def test_an_ipv6_address_in_brackets(self):
+        def refusal_of(name, *ports):
+            return self.refusal(name, "-d", "own/" + name, "--listen", "127.0.0.1", *ports,
+                                user=ordinary_user)
+
+        self.assertIn("CAP_NET_BIND_SERVICE", refusal_of("larder-master", "-p", 1))
+        self.assertIn("CAP_NET_BIND_SERVICE", refusal_of("larder-master", "-p", 0, "--s3", 1))
+        self.assertIn("CAP_NET_BIND_SERVICE", refusal_of("larder-volume", "-p", 1))
+
+    def test_an_ipv6_address_in_brackets_is_accepted(self):
         try:
             socket.create_server(("::1", 0), family=socket.AF_INET6).close()
         except OSError:
             self.skipTest("this machine has no IPv6")
-        master = self.cluster.master = self.cluster.new_master(["--listen", "[::1]"])
-        master.start(wait=False)
+        master = self.cluster.new_master(["--listen", "[::1]"])
+        self.cluster.master = master  # The cluster stops it after the test.
+
+        master.start(wait=False)  # The harness would wait for it on 127.0.0.1.
+
         wait_for_log(master, "event=listening")
         with Raw(master.port, host="::1") as connection:
-            self.expect(connection.send(b"GET /admin/health HTTP/1.0\r\n\r\n").answer(), 200)
+            connection.send(b"GET /admin/health HTTP/1.0\r\n\r\n")
+            self.expect(connection.answer(), 200)
 
 
 class FileSystemTest(CauseTest):
+    """`disk` is a file system with 8 MiB and 200 inodes."""
+
     def setUp(self):
         super().setUp()
         self.disk = self.cluster.path("disk")
@@ -138,67 +176,92 @@ class FileSystemTest(CauseTest):
             finally:
                 server.terminate()
 
-    def assert_all_fail(self, cause, *directories):
-        """Each directory's name ends in "-master" or "-volume", which chooses the server."""
-        for directory in directories:
-            name = "larder-" + directory.partition("-")[2]
-            self.assertRegex(self.refusal(name, "-d", "disk/" + directory, "-p", 0), cause)
+    def assert_fails(self, name, directory, cause):
+        self.assertRegex(self.refusal(name, "-d", "disk/" + directory, "-p", 0), cause)
 
-    def test_read_only(self):
+    def test_a_read_only_file_system_is_named(self):
         run_command("mount", "-o", "remount,ro", self.disk)
-        self.assert_all_fail("mounted read-only.*mount it read-write",
-                             "new-master", "used-master", "new-volume", "used-volume")
 
-    def test_full(self):
-        for number, content in enumerate((bytes(9 << 20), b"")):  # no blocks, then no inodes
-            fill = Path(self.disk, "fill")
-            fill.mkdir()
-            with self.assertRaises(OSError):
-                for name in range(200):
-                    (fill / str(name)).write_bytes(content)
+        cause = "mounted read-only.*mount it read-write"
+        self.assert_fails("larder-master", "new-master", cause)
+        self.assert_fails("larder-master", "used-master", cause)
+        self.assert_fails("larder-volume", "new-volume", cause)
+        self.assert_fails("larder-volume", "used-volume", cause)
 
-            self.assert_all_fail("no space left.*df -i", "new%d-master" % number, "used-master",
-                                 "new%d-volume" % number)
-            self.assert_starts("larder-volume", "used-volume")  # It can still serve reads and deletes.
+    def check_disk_that_is_full_of(self, *, file_content):
+        filler = Path(self.disk, "fill")
+        filler.mkdir()
+        with self.assertRaises(OSError):
+            for number in range(200):
+                (filler / str(number)).write_bytes(file_content)
 
-            shutil.rmtree(fill)
-            self.assert_starts("larder-master", "used-master")
-            self.assert_starts("larder-master", "new%d-master" % number)
-            self.assert_starts("larder-volume", "new%d-volume" % number)
+        cause = "no space left.*df -i"
+        self.assert_fails("larder-master", "new-master", cause)
+        self.assert_fails("larder-master", "used-master", cause)
+        self.assert_fails("larder-volume", "new-volume", cause)
+        self.assert_starts("larder-volume", "used-volume")  # It can still serve reads and deletes.
+
+        # The failed starts have left nothing that prevents a later one.
+        shutil.rmtree(filler)
+        self.assert_starts("larder-master", "used-master")
+        self.assert_starts("larder-master", "new-master")
+        self.assert_starts("larder-volume", "new-volume")
+
+    def test_a_lack_of_blocks_is_named(self):
+        self.check_disk_that_is_full_of(file_content=bytes(9 << 20))
+
+    def test_a_lack_of_inodes_is_named(self):
+        self.check_disk_that_is_full_of(file_content=b"")
 
 
 class CommandTest(CauseTest):
-    def test_only_a_stopped_master_gets_the_advice_to_start_it(self):
-        self.cluster.master = self.cluster.new_master(CA.options()).start()
+    def start_master(self, *options):
+        self.cluster.master = self.cluster.new_master(options)
+        return self.cluster.master.start()
 
-        # A TLS problem is not reported as a stopped master. The first URL has https, and the second http.
-        for url, cause in ((self.cluster.master.url, "unknown CA"), (self.cluster.url, "speaks TLS only")):
-            errors = self.refusal("larder", "ls", "-m", url)
-            self.assertIn(cause, errors)
-            self.assertNotRegex(errors, "Start it|no connection|no master responds")
+    def assert_ls_names(self, cause, *args):
+        """Checks that `larder ls` names the cause, and does not claim that the master is stopped."""
+        errors = self.refusal("larder", "ls", *args)
+        self.assertIn(cause, errors)
+        self.assertNotRegex(errors, "Start it|no connection|no master responds")
 
-        # Only a master that is really stopped gets that advice.
-        self.cluster.master.stop()
-        self.assertIn("Start it", self.refusal("larder", "ls", "-m", self.cluster.url))
+    def test_a_stopped_master_gets_the_advice_to_start_it(self):
+        master = self.start_master(*CA.options())
+        master.stop()
 
-        # A wrong scheme, cluster secret or secret key is named as the cause too.
-        self.cluster.master = self.cluster.new_master([*Secret().options, "--credentials",
-                                                       file_with("me pw admin")]).start()
-        for args, cause in ((["-m", "https://" + self.cluster.master.address], "without TLS"),
-                            (["-m", self.cluster.url, *Secret().options], "different cluster secret"),
-                            (["-m", self.cluster.url, "--credentials", file_with("me no")], "secret")):
-            errors = self.refusal("larder", "ls", *args)
-            self.assertIn(cause, errors)
-            self.assertNotRegex(errors, "Start it|no connection|no master responds")
+        errors = self.refusal("larder", "ls", "-m", "http://" + master.address)
+
+        self.assertIn("Start it", errors)
+
+    def test_a_tls_problem_is_not_reported_as_a_stopped_master(self):
+        master = self.start_master(*CA.options())
+
+        self.assert_ls_names("unknown CA", "-m", "https://" + master.address)
+        self.assert_ls_names("speaks TLS only", "-m", "http://" + master.address)
+
+    def test_a_wrong_scheme_or_secret_is_not_reported_as_a_stopped_master(self):
+        master = self.start_master(*Secret().options, "--credentials", file_with("me pw admin"))
+        other_secret = Secret()
+
+        self.assert_ls_names("without TLS", "-m", "https://" + master.address)
+        self.assert_ls_names("different cluster secret", "-m", master.url, *other_secret.options)
+        self.assert_ls_names("secret", "-m", master.url, "--credentials", file_with("me no"))
 
     def test_passwords_are_not_echoed(self):
-        url = "http://user:hunter2@127.0.0.1:%d" % free_port()
+        url = f"http://user:hunter2@127.0.0.1:{free_port()}"
         # --proxi is misspelled on purpose, because the error for an unknown option quotes the argument.
-        for args in (["larder", "ls", "--proxi=" + url], ["larder", "--proxi=" + url, "ls"],
-                     ["larder", "ls", "-m", url], ["larder", "ls", "--secret-key=hunter2"],
-                     ["larder-master", "-proxi=" + url], ["larder-volume", "--proxi=" + url],
-                     ["larder-volume", "-d", "v", "--master", url]):
-            self.assertNotIn("hunter2", self.refusal(*args))
+        commands = {
+            "unknown option after the command": ["larder", "ls", "--proxi=" + url],
+            "unknown option before the command": ["larder", "--proxi=" + url, "ls"],
+            "the master's URL": ["larder", "ls", "-m", url],
+            "secret key as an option": ["larder", "ls", "--secret-key=hunter2"],
+            "unknown option of the master": ["larder-master", "-proxi=" + url],
+            "unknown option of a volume": ["larder-volume", "--proxi=" + url],
+            "the master's URL at a volume": ["larder-volume", "-d", "v", "--master", url],
+        }
+        for case, command in commands.items():
+            with self.subTest(case):
+                self.assertNotIn("hunter2", self.refusal(*command))
 
 
 class ReloadTest(ClusterTest):
@@ -213,24 +276,39 @@ class ReloadTest(ClusterTest):
                 return finished.stderr or "failed"
         return ""
 
-    def test_a_bad_file_is_reported(self):
-        secret = Secret()
-        credentials = file_with("me pw admin")
+    def setUp(self):
+        """Starts a master and a volume with TLS and a cluster secret. The master also has credentials."""
+        self.secret = Secret()
+        self.credentials = file_with("me pw admin")
         tls = CA.options()
-        certificate = tls[1]  # This is the value of --tls-cert.
-        cluster = self.new_cluster(volumes=1, volume_options=tls + secret.options,
-                                   master_options=[*tls, *secret.options, "--credentials", credentials])
+        self.certificate = tls[tls.index("--tls-cert") + 1]
+        self.cluster = self.new_cluster(
+            volumes=1, volume_options=[*tls, *self.secret.options],
+            master_options=[*tls, *self.secret.options, "--credentials", self.credentials])
 
-        # Each server reports the bad file when it reloads, until the file is corrected.
-        for path, text, cause, servers in ((credentials, "me pw", "line 1", [cluster.master]),
-                                           (certificate, "nonsense", "no certificate", cluster.servers()),
-                                           (secret.path, "short", "16 characters", cluster.servers()),
-                                           (secret.path, "x" * 32, "has changed", cluster.servers())):
-            good = Path(path).read_text()
-            Path(path).write_text(text)
-            for server in servers:
-                self.assertIn(cause, self.reload(server))
+    def assert_reported_until_corrected(self, path, servers, *, bad_text, cause):
+        good_text = Path(path).read_text()
 
-            Path(path).write_text(good)
-            for server in servers:
-                self.assertEqual(self.reload(server), "")
+        Path(path).write_text(bad_text)
+        for server in servers:
+            self.assertIn(cause, self.reload(server))
+
+        Path(path).write_text(good_text)
+        for server in servers:
+            self.assertEqual(self.reload(server), "")
+
+    def test_an_access_key_without_permissions_is_reported(self):
+        self.assert_reported_until_corrected(self.credentials, [self.cluster.master],
+                                             bad_text="me pw", cause="line 1")
+
+    def test_an_invalid_certificate_is_reported(self):
+        self.assert_reported_until_corrected(self.certificate, self.cluster.servers(),
+                                             bad_text="nonsense", cause="no certificate")
+
+    def test_a_short_cluster_secret_is_reported(self):
+        self.assert_reported_until_corrected(self.secret.path, self.cluster.servers(),
+                                             bad_text="short", cause="16 characters")
+
+    def test_a_changed_cluster_secret_is_reported(self):
+        self.assert_reported_until_corrected(self.secret.path, self.cluster.servers(),
+                                             bad_text="x" * 32, cause="has changed")

@@ -16,41 +16,59 @@ from waiting import wait_for
 
 
 class LostObjectTest(ClusterTest):
-    def lose_object(self, *options):
-        """Returns a cluster that has lost /dir/file, and a directory that still has that file."""
+    def cluster_with_lost_object(self, *options):
+        """Returns a cluster that has lost /dir/file, and a directory that still has that file. The object
+        /source has the same content, and is intact."""
         cluster = self.new_cluster(volumes=1, master_options=list(options))
         os.mkdir(cluster.path("dir"))
         pathlib.Path(cluster.path("dir/file")).write_bytes(b"same")
         for key in "/dir/file", "/source":
             self.expect(cluster.put(key, b"same"), 201)
 
-        os.unlink(*files(cluster, "/dir/file"))
+        [only_replica] = files(cluster, "/dir/file")
+        os.unlink(only_replica)
         cluster.run_larder("verify", exit_status=1)
         # "0!" in the listing means that no replica is readable.
         wait_for("the master knows of the loss", lambda: " 0! " in cluster.run_larder("ls", "-l").stdout)
         return cluster, cluster.path("dir")
 
     def test_the_same_content_does_not_count_as_stored(self):
-        cluster, source = self.lose_object()
-        for command in (("sync", source, "dir/"), ("put", "-r", source, "dir/"),
-                        ("put", source + "/file", "dir/"), ("cp", "source", "dir/file"),
-                        ("mv", "source", "dir/file")):
-            self.assertIn("no readable replica", cluster.run_larder(*command, exit_status=1).stderr)
+        """The index has the same content under that key, but these commands must not skip it as stored."""
+        cluster, source = self.cluster_with_lost_object()
+        commands = {
+            "sync": ["sync", source, "dir/"],
+            "put a folder": ["put", "-r", source, "dir/"],
+            "put a file": ["put", source + "/file", "dir/"],
+            "copy": ["cp", "source", "dir/file"],
+            "move": ["mv", "source", "dir/file"],
+        }
+
+        for case, command in commands.items():
+            with self.subTest(case):
+                refusal = cluster.run_larder(*command, exit_status=1)
+                self.assertIn("no readable replica", refusal.stderr)
+
+        # The failed move has not deleted its source.
         self.assertEqual(cluster.get("/source").body, b"same")
 
-    def test_sync_uploads_it_again(self):
-        cluster, source = self.lose_object("--overwrite")
+    def test_sync_uploads_a_lost_object_again_if_it_may_overwrite(self):
+        cluster, source = self.cluster_with_lost_object("--overwrite")
 
         finished = cluster.run_larder("sync", source, "dir/")
-        self.assertEqual((finished.stdout, finished.stderr), ("/dir/file\n", ""))
+        self.assertEqual(finished.stdout, "/dir/file\n")
+        self.assertEqual(finished.stderr, "")
         self.assertEqual(cluster.get("/dir/file").body, b"same")
-        self.assertEqual(cluster.run_larder("sync", source, "dir/").output, "")
+
+        # Another sync has nothing to do.
+        again = cluster.run_larder("sync", source, "dir/")
+        self.assertEqual(again.output, "")
 
     def test_get_does_not_wait_for_corrupt_replicas(self):
-        cluster = start(self.new_cluster(volumes=2, replicas=2, start=False))
-        self.expect(cluster.put("/large", random.Random(1).randbytes(3000000)), 201)
+        cluster = self.new_cluster(volumes=2, replicas=2, start=False)
+        start(cluster)  # Its volume servers know their master, and scrub only on demand.
+        self.expect(cluster.put("/large", random.Random(1).randbytes(3_000_000)), 201)
         for path in files(cluster, "/large"):
-            flip_in_file(path, 2500000)
+            flip_in_file(path, at=2_500_000)
 
         began = time.monotonic()
         refusal = cluster.run_larder("get", "large", cluster.path("out"), exit_status=1)
@@ -59,14 +77,16 @@ class LostObjectTest(ClusterTest):
 
 
 class EmptyIndexTest(ClusterTest):
+    def test_backup_and_repair_accept_a_store_that_is_really_empty(self):
+        cluster = self.new_cluster(volumes=1)
+
+        self.assertIn("0 keys", cluster.run_larder("backup", cluster.path("backup")).stdout)
+        cluster.run_larder("repair", "--wait", exit_status=0)
+
     def test_backup_and_repair_refuse_a_wrong_index(self):
         cluster = self.new_cluster(volumes=1)
         backup = pathlib.Path(cluster.path("backup"))
-
-        # A store that is really empty can be backed up and repaired.
-        self.assertIn("0 keys", cluster.run_larder("backup", str(backup)).stdout)
-        cluster.run_larder("repair", "--wait")
-
+        cluster.run_larder("backup", str(backup))  # The next backup replaces this empty one.
         self.expect(cluster.put("/key", b"value"), 201)
         cluster.run_larder("backup", str(backup))
         good = backup.read_bytes()
@@ -77,8 +97,8 @@ class EmptyIndexTest(ClusterTest):
         cluster.start_master(ready=False)
         wait_for("the master doubts its index",
                  lambda: "is --db right" in cluster.run_larder("ls", exit_status=ANY).stderr)
-        for command in ("backup", str(backup)), ("repair", "--wait"):
-            self.assertIn("is --db right", cluster.run_larder(*command, exit_status=1).stderr)
+        self.assertIn("is --db right", cluster.run_larder("backup", str(backup), exit_status=1).stderr)
+        self.assertIn("is --db right", cluster.run_larder("repair", "--wait", exit_status=1).stderr)
         self.assertEqual(backup.read_bytes(), good)
         self.assertFalse(os.path.exists(cluster.path("backup.part")))
 
@@ -97,7 +117,8 @@ class QuarantineTest(ClusterTest):
             wait_for("the count is %d" % count, counted)
 
         # A scrub quarantines the corrupt replica.
-        flip_in_file(os.path.join(volume.dir, cluster.files(volume)[0]), 100)
+        [replica] = cluster.files(volume)
+        flip_in_file(os.path.join(volume.dir, replica), at=100)
         cluster.run_larder("scrub", "--wait", exit_status=ANY)
         wait_for_count(1)
 
@@ -107,7 +128,7 @@ class QuarantineTest(ClusterTest):
         wait_for_count(1)
 
         # The next scrub notices that an operator has removed it.
-        quarantine, = pathlib.Path(volume.dir).glob("*/.larder/quarantine")
+        [quarantine] = pathlib.Path(volume.dir).glob("*/.larder/quarantine")
         for path in quarantine.iterdir():
             # These two are the notes about a quarantined file, which stay behind.
             if path.suffix not in (".untold", ".reason"):

@@ -1,8 +1,7 @@
 """The master remembers which replicas `larder verify` or a repair has found missing or corrupt.
 
 A finding is such a mark in a key's record. replicas.fill() stores /object/0, /object/1 and so on.
-replicas.short() returns the keys that have too few intact files, and replicas.confirm() asserts that the
-status and the disks both show a healthy store.
+replicas.assert_healthy() asserts that the status and the disks both show a healthy store.
 """
 import glob
 import os
@@ -33,12 +32,15 @@ def flip_first_bit(path):
         file.write(bytes([first ^ 1]))
 
 
-def report_url(cluster, key, digest, places):
-    """Returns the URL to which `larder verify` reports findings. The caller appends the generation, which is
-    0 for a new key, and "corrupt", a mask with one bit for each replica. The master ignores a report
-    unless its fingerprint matches the MD5 and the replicas in the record."""
+def report_findings(cluster, key, *, digest, places, generation=0, corrupt=0b1):
+    """Reports findings as `larder verify` does, and returns the response. A new key has generation 0, and
+    `corrupt` has one bit for each replica, or is None to omit it. The master ignores a report unless
+    `digest` and `places` are the MD5 and the replicas in the record."""
     fingerprint = md5("".join(line + "\n" for line in [digest, *places]).encode())
-    return "%s/admin/findings?key=%s&fingerprint=%s&generation=" % (cluster.url, key, fingerprint)
+    url = f"{cluster.url}/admin/findings?key={key}&fingerprint={fingerprint}&generation={generation}"
+    if corrupt is not None:
+        url += f"&corrupt={corrupt}"
+    return fetch("POST", url)
 
 
 def verify_at_once(cluster, *args, **options):
@@ -56,16 +58,22 @@ def wait_unreadable(master):
 
 class VerifyTest(ClusterTest):
     def setUp(self):
+        """Starts a store with five objects, each of which has a replica on all three volumes."""
         self.cluster = self.new_cluster(volumes=3, subvolumes=1)
         self.objects = replicas.fill(self.cluster, 5)
 
-    def replica(self, number, volume=0):
-        return file_of(self.cluster.volumes[volume], self.objects["/object/%d" % number])
+    def replica(self, key, volume=0):
+        return file_of(self.cluster.volumes[volume], self.objects[key])
+
+    def report_about(self, key, **changes):
+        """Reports the key's first replica as corrupt. Without changes, the report matches the record."""
+        matching = {"digest": md5(self.objects[key]), "places": self.cluster.record(key)["volumes"]}
+        return report_findings(self.cluster, key, **(matching | changes))
 
     def test_findings_are_shown_until_they_are_repaired(self):
         cluster = self.cluster
-        self.replica(0).unlink()
-        flip_first_bit(self.replica(1))
+        self.replica("/object/0").unlink()
+        flip_first_bit(self.replica("/object/1"))
 
         # The status, the metrics and the console show what `verify` has found.
         first = verify_at_once(cluster, "--deep", exit_status=1)
@@ -82,7 +90,8 @@ class VerifyTest(ClusterTest):
         cluster.start_master()
         wait_for("the master still knows them", lambda: count_under_replicated(cluster) == 2)
 
-        # A replica that is known to be corrupt is read even without --deep.
+        # A replica that is known to be corrupt is read even without --deep. The first two lines of the
+        # output name the two findings.
         again = verify_at_once(cluster, exit_status=1)
         self.assertEqual(sorted(again.stdout.splitlines()[:2]), sorted(first.stdout.splitlines()[:2]))
         self.assertEqual(len(replicas.under_replicated(cluster, self.objects)), 2)
@@ -93,10 +102,10 @@ class VerifyTest(ClusterTest):
 
     def test_findings_go_away_when_they_are_no_longer_true(self):
         cluster = self.cluster
-        restored = self.replica(0)
+        restored = self.replica("/object/0")
         flip_first_bit(restored)
-        self.replica(1).unlink()
-        flip_first_bit(self.replica(2))
+        self.replica("/object/1").unlink()
+        flip_first_bit(self.replica("/object/2"))
         verify_at_once(cluster, "--deep", exit_status=1)
         self.assertEqual(count_under_replicated(cluster), 3)
 
@@ -117,48 +126,58 @@ class VerifyTest(ClusterTest):
         replicas.assert_healthy(cluster, self.objects)
 
     def test_deep_repair_replaces_a_flipped_bit(self):
-        flip_first_bit(self.replica(0))
+        flip_first_bit(self.replica("/object/0"))
+
         with racing():  # The command must wait for the repair itself.
             verify_at_once(self.cluster, "--deep", "--repair")
+
         replicas.assert_healthy(self.cluster, self.objects)
 
-    def test_a_report_about_other_replicas_is_ignored(self):
-        cluster, key = self.cluster, "/object/0"
-        digest, places = md5(self.objects[key]), cluster.record(key)["volumes"]
-        for seen in (digest, places[::-1]), (md5(b"an earlier object"), places):
-            self.expect(fetch("POST", report_url(cluster, key, *seen) + "0&corrupt=1"), 204)
-            self.assertNotIn("corrupt", cluster.record(key))
-        # A report without a fingerprint is refused.
-        self.expect(fetch("POST", cluster.url + "/admin/findings?key=%s&generation=0&corrupt=1" % key), 400)
+    def test_a_report_that_does_not_match_the_record_is_ignored(self):
+        key = "/object/0"
+        places = self.cluster.record(key)["volumes"]
+        mismatches = {
+            "replicas in another order": {"places": places[::-1]},
+            "another content": {"digest": md5(b"an earlier object")},
+            "another generation": {"generation": 7},
+        }
+        for case, mismatch in mismatches.items():
+            with self.subTest(case):
+                self.expect(self.report_about(key, **mismatch), 204)
+                self.assertNotIn("corrupt", self.cluster.record(key))
 
-    def test_a_wrong_report_destroys_nothing(self):
+    def test_a_malformed_report_is_refused(self):
+        without_parameters = self.cluster.url + "/admin/findings"
+        without_fingerprint = without_parameters + "?key=/object/0&generation=0&corrupt=1"
+
+        self.expect(fetch("POST", without_parameters), 400)
+        self.expect(fetch("POST", without_fingerprint), 400)
+        self.expect(self.report_about("/object/0", generation="x", corrupt=None), 400)
+        self.assertNotIn("corrupt", self.cluster.record("/object/0"))
+
+    def test_a_wrong_report_that_every_replica_is_corrupt_destroys_nothing(self):
         cluster = self.cluster
-        url = report_url(cluster, "/object/0", md5(self.objects["/object/0"]),
-                         cluster.record("/object/0")["volumes"])
+        key = "/object/0"
 
-        # A malformed report is refused, and one about another generation is ignored.
-        self.expect(fetch("POST", url + "x"), 400)
-        self.expect(fetch("POST", cluster.url + "/admin/findings"), 400)
+        def change_times():
+            return [self.replica(key, volume).stat().st_ctime_ns for volume in range(3)]
 
-        self.expect(fetch("POST", url + "7&corrupt=1"), 204)
-        self.assertNotIn("corrupt", cluster.record("/object/0"))
+        times_before = change_times()
 
-        # This report calls every replica corrupt. The repair rewrites the files, and loses nothing.
-        ctimes_before = [self.replica(0, place).stat().st_ctime_ns for place in range(3)]
-        self.expect(fetch("POST", url + "0&corrupt=255"), 204)
+        self.expect(self.report_about(key, corrupt=0b11111111), 204)
         cluster.run_larder("repair", "--wait")  # It combines the replicas, whose blocks are all intact.
-        self.assertNotEqual([self.replica(0, place).stat().st_ctime_ns for place in range(3)],
-                            ctimes_before)
-        self.assertNotIn("corrupt", cluster.record("/object/0"))
+
+        self.assertNotEqual(change_times(), times_before)  # The repair has rewritten files.
+        self.assertNotIn("corrupt", cluster.record(key))
         verify_at_once(cluster)
         replicas.assert_healthy(cluster, self.objects)
 
     def test_a_lost_object_is_reported_promptly_and_remembered(self):
         """The replica that is left looks intact until the master tries to copy it."""
         cluster = self.cluster
-        self.replica(0, volume=0).unlink()
-        self.replica(0, volume=1).unlink()
-        last = self.replica(0, volume=2)
+        self.replica("/object/0", volume=0).unlink()
+        self.replica("/object/0", volume=1).unlink()
+        last = self.replica("/object/0", volume=2)
         flip_first_bit(last)
         verify_at_once(cluster, exit_status=1)
 
@@ -185,7 +204,8 @@ class WithShardsTest(ShardsTest):
         cluster = self.new_store(shards=2, volumes=3, subvolumes=1)
         objects = replicas.fill(cluster, 20)
         for shard in cluster.shards:
-            file_of(cluster.volumes[0], objects[cluster.own_keys(shard)[0]]).unlink()
+            key = cluster.own_keys(shard)[0]
+            file_of(cluster.volumes[0], objects[key]).unlink()
 
         verify_at_once(cluster, exit_status=1)
         finished = cluster.run_larder("status", exit_status=1)
@@ -203,11 +223,16 @@ class WithMastersTest(MastersTest):
         for volume in cluster.volumes:
             file_of(volume, data).unlink()
 
+        def is_suspect_after_a_read():
+            cluster.get("/object")
+            return cluster.record("/object").get("suspect")
+
         # A read that finds no file makes the master mark the record as suspect.
-        wait_for("the object is suspect",
-                 lambda: cluster.get("/object") and cluster.record("/object").get("suspect"))
-        wait_unreadable(cluster.followers()[0])
-        finished = cluster.run_larder("status", "-m", cluster.followers()[0].url, exit_status=1)
+        wait_for("the object is suspect", is_suspect_after_a_read)
+
+        [follower] = cluster.followers()
+        wait_unreadable(follower)
+        finished = cluster.run_larder("status", "-m", follower.url, exit_status=1)
         self.assertNotIn("is copying", finished.output)
 
 
