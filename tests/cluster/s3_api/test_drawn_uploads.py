@@ -74,7 +74,8 @@ class DrawnUploads(S3Test):
         if "subset" in oddities:
             parts = sorted(rng.sample(parts, rng.randint(1, 2)))
         if "late" in oddities:
-            late = self.put_all_but_last_byte(key, stray, uploadId=upload, partNumber=rng.randint(1, 4))
+            late_part = {"uploadId": upload, "partNumber": rng.randint(1, 4)}
+            late = self.put_all_but_last_byte(key, stray, **late_part)
 
         if "abort" in oddities:
             self.expect(self.s3.delete(key, uploadId=upload), 204)
@@ -85,7 +86,14 @@ class DrawnUploads(S3Test):
 
         if "late" in oddities:
             late.send(stray[-1:])
-            self.expect(late.answer(), 200, 404)
+            response = late.answer()
+            if response.status == 503 and "abort" not in oddities:
+                # The join cancels a rival attempt at one of its parts. If that attempt fails before the
+                # completion is committed, the upload is still open, so the client is told to retry.
+                self.assertIn(b"the volume rejected the object", response.body)
+                self.assert_s3_error(self.s3.put(key, stray, **late_part), 404, "NoSuchUpload")
+            else:
+                self.expect(response, 200, 404)
         return expected
 
     def test_the_volume_places_parts_on_ext4(self):
