@@ -137,7 +137,7 @@ class UnavailableTest(ClusterTest):
                  lambda: cluster.run_larder("scrub", "--no-wait", exit_status=ANY).exit_status == 0)
 
         scrub = cluster.run_larder("scrub", "--wait")
-        self.assertEqual(scrub.output.count(victim.address + " is lost"), 1)
+        self.assertEqual(scrub.stderr.count(victim.address + " is lost"), 1)
 
     def test_the_scrub_fails_and_names_a_disk_that_is_down(self):
         cluster = self.new_cluster(volumes=1, subvolumes=2)

@@ -29,14 +29,11 @@ def set_option(server, name, value):
 
 
 class FailsAfterOneRequest(HttpRelay):
-    """Forwards the first request, and closes every later connection without a response."""
-
-    has_responded = False
+    """Closes its port when the first request arrives, and forwards only that request."""
 
     def respond(self, request):
-        if self.has_responded:
-            raise ConnectionAbortedError
-        self.has_responded = True
+        self.shutdown()
+        self.socket.close()
         return self.forward(request)
 
 

@@ -25,7 +25,8 @@ class Gate(TcpRelay):
     """Stands in front of a shard, and holds back a batch that begins within a history until `opened`."""
 
     def __init__(self):
-        self.holding, self.opened = threading.Event(), threading.Event()
+        self.holding = threading.Event()
+        self.opened = threading.Event()
         super().__init__()
 
     def on_request(self, connection, data):
@@ -38,6 +39,7 @@ class Gate(TcpRelay):
 
 class LongHistoryTest(HistoryTest, ShardsTest):
     def assert_tagged(self, key, version):
+        """Checks that the version has its own ID as a tag. patiently() retries after a 503."""
         response = self.patiently(lambda: self.s3.get(key, tagging="", versionId=version), 200)
         self.assertEqual(text(response, "TagSet/Tag/Value"), version)
 
@@ -47,14 +49,16 @@ class LongHistoryTest(HistoryTest, ShardsTest):
 
         # The key will belong to the second shard. Three of its versions have their own IDs as tags.
         candidates = (f"{self.bucket}/k{number}" for number in range(100))
-        key = next(key for key in candidates if owner(key, [1, 2]) == 2)  # The shards are 1 and 2.
+        key = next(key for key in candidates if owner(key, names=[1, 2]) == 2)
         self.write(key, b"null")
         self.set_versioning()
         oldest = self.write(key, b"oldest")
-        with ThreadPoolExecutor(8) as pool:
-            for response in pool.map(lambda _: self.s3.put(key, b"middle", PADDING), range(VERSIONS)):
-                self.note(key, self.ok(response), b"middle")
-        self.write(key, None)  # This adds a delete marker.
+        with ThreadPoolExecutor(max_workers=8) as pool:
+            uploads = [pool.submit(self.s3.put, key, b"middle", PADDING) for _ in range(VERSIONS)]
+        for upload in uploads:
+            response = self.ok(upload.result())
+            self.note(key, response, b"middle")
+        self.write(key, data=None)  # This adds a delete marker.
         newest = self.write(key, b"newest")
         for version in "null", oldest, newest:
             self.ok(self.s3.put(key, (TAGS % version).encode(), tagging="", versionId=version))
@@ -64,19 +68,20 @@ class LongHistoryTest(HistoryTest, ShardsTest):
         self.addCleanup(gate.opened.set)
         shard = store.new_shard(["--advertise", gate.address])
         gate.target_port = shard.port
-        with racing():  # The test acts during the move.
+        with racing():  # The harness must not wait for the end of the move.
             shard.start()
         wait_for("a batch begins within the history", gate.holding.is_set)
 
         # The newest versions have arrived. The others must not be reported as missing, or without their tags.
-        self.assertEqual(self.patiently(lambda: self.s3.get(key), 200).body, b"newest")
+        current = self.patiently(lambda: self.s3.get(key), 200)
+        self.assertEqual(current.body, b"newest")
         self.assert_tagged(key, newest)
         for version in "null", oldest:
             self.expect(self.s3.get(key, versionId=version), 503)
 
         # The move survives a crash of the new shard.
         shard.kill()
-        with racing():  # The test acts during the move.
+        with racing():  # The harness must not wait for the end of the move.
             shard.start()
         gate.opened.set()
         store.wait_settled()

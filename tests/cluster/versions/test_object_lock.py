@@ -4,9 +4,10 @@ A retention protects a version until a date, here EARLY or LATE. In the mode GOV
 with the header BYPASS can override it, but in the mode COMPLIANCE nobody can. A legal hold protects a version
 until it is turned off.
 
-Each test has a bucket with object lock. The inherited put(), put_retention() and put_legal_hold() act on self.object_key.
-is_locked() checks that a version cannot be deleted and is intact. lock_of() returns the mode, the date and
-the hold. batch_errors() tries to delete a version with DeleteObjects, and returns the error codes.
+Each test has the S3 client self.s3, and its own self.bucket with object lock. The inherited helpers act on
+self.object_key in that bucket. put() stores a version and returns its ID. is_locked() asserts that a version
+cannot be deleted and is intact. batch_errors() tries to delete a version with DeleteObjects, and returns the
+error codes. lock_of() returns a key's mode, date and hold.
 """
 import json
 import shutil
@@ -16,14 +17,22 @@ from concurrent.futures import ThreadPoolExecutor
 
 from access import Secret, basic, file_with
 from clocks import DAY
-from harness import Cluster
 from locks import BYPASS, EARLY, HOLD, LATE, MODE, UNTIL, LockTest, configuration, versioning
 from masters import have_etcd
 from prerequisites import seconds_of
-from s3 import endpoint_of, text, texts, with_endpoint
+from s3 import endpoint_of, text, texts
 from s3_stores import S3Masters
 from shards import Joining, ShardsTest
 from waiting import wait_for
+
+# Each is an access key and its secret key. APP may only read and write.
+ADMIN = ("root", "secret-1")
+APP = ("app", "secret-2")
+
+
+def default_compliance(days):
+    """Returns a bucket's lock configuration with a default retention."""
+    return configuration(f"<Mode>COMPLIANCE</Mode><Days>{days}</Days>")
 
 
 class Requests(LockTest):
@@ -32,46 +41,64 @@ class Requests(LockTest):
     def test_the_lock_enables_versioning_and_cannot_be_turned_off(self):
         self.assertEqual(text(self.s3.get(self.bucket, object_lock=""), "ObjectLockEnabled"), "Enabled")
         self.assertEqual(text(self.s3.get(self.bucket, versioning=""), "Status"), "Enabled")
-        self.assert_s3_error(self.s3.put(self.bucket, versioning("Suspended"), versioning=""), 409,
-                             "InvalidBucketState")
+
+        suspension = self.s3.put(self.bucket, versioning("Suspended"), versioning="")
+        self.assert_s3_error(suspension, 409, "InvalidBucketState")
+
         disabled = configuration().replace(b">Enabled<", b">Disabled<")
         self.assert_s3_error(self.s3.put(self.bucket, disabled, object_lock=""), 400, "MalformedXML")
-        self.assertGreaterEqual(self.s3.delete(self.bucket, object_lock="").status, 400)
+
+        deletion = self.s3.delete(self.bucket, object_lock="")
+        self.assertGreaterEqual(deletion.status, 400)
         self.ok(self.s3.get(self.bucket, object_lock=""))
 
-    def test_enabling_it_later(self):
+    def switch_to_a_bucket_without_lock(self):
+        """Replaces self.bucket and self.object_key, and stores an object there."""
         self.bucket += "-plain"
         self.object_key = self.bucket + "/k"
         self.ok(self.s3.put(self.bucket))
-        self.ok(self.s3.put(self.object_key, b"value", {HOLD: "OFF"}))
+        self.ok(self.s3.put(self.object_key, b"value", {HOLD: "OFF"}))  # "OFF" needs no object lock.
 
-        # Without object lock, the bucket has no configuration and refuses a hold.
-        self.assert_s3_error(self.s3.get(self.bucket, object_lock=""), 404, "ObjectLockConfigurationNotFoundError")
-        self.assert_s3_error(self.s3.post(self.object_key, None, {HOLD: "ON"}, uploads=""), 400, "InvalidRequest")
-        self.assert_s3_error(self.s3.put(self.bucket, configuration(), object_lock=""), 409, "InvalidBucketState")
+    def test_a_bucket_without_lock_has_no_configuration_and_refuses_a_hold(self):
+        self.switch_to_a_bucket_without_lock()
 
-        # With versioning, the lock can be enabled, and it also protects the null version.
+        response = self.s3.get(self.bucket, object_lock="")
+        self.assert_s3_error(response, 404, "ObjectLockConfigurationNotFoundError")
+
+        multipart_upload = self.s3.post(self.object_key, fields={HOLD: "ON"}, uploads="")
+        self.assert_s3_error(multipart_upload, 400, "InvalidRequest")
+
+    def test_a_lock_that_is_enabled_later_needs_versioning_and_protects_the_null_version(self):
+        self.switch_to_a_bucket_without_lock()
+
+        refusal = self.s3.put(self.bucket, configuration(), object_lock="")
+        self.assert_s3_error(refusal, 409, "InvalidBucketState")
+
         self.ok(self.s3.put(self.bucket, versioning("Enabled"), versioning=""))
         self.ok(self.s3.put(self.bucket, configuration(), object_lock=""))
+
+        # The object from before versioning has the ID "null". It stays locked under a newer version.
         self.ok(self.put_legal_hold("ON"))
         self.is_locked("null")
         self.put()
         self.is_locked("null")
 
     def test_a_write_during_delete_bucket_keeps_the_bucket_locked(self):
-        for _ in range(60):  # DeleteBucket aborts these after it has found the bucket empty.
+        uploads = 60  # DeleteBucket aborts these multipart uploads after it has found the bucket empty.
+        for _ in range(uploads):
             self.begin_multipart(self.object_key)
-        self.ok(self.s3.put(self.bucket, configuration("<Mode>COMPLIANCE</Mode><Days>1</Days>"),
-                            object_lock=""))
+        self.ok(self.s3.put(self.bucket, default_compliance(days=1), object_lock=""))
 
-        # The upload finishes while DeleteBucket is aborting the multipart uploads. put_all_but_last_byte() sends all but
-        # the last byte, and the loop waits until the first multipart upload is gone.
+        def has_aborted_an_upload():
+            return len(texts(self.s3.get(self.bucket, uploads=""), "Upload")) != uploads
+
+        # A PUT finishes while DeleteBucket is aborting the multipart uploads.
         writing = self.put_all_but_last_byte(self.object_key, b"value")
         with ThreadPoolExecutor() as pool:
             deletion = pool.submit(endpoint_of(self.cluster.master).delete, self.bucket)
-            while not deletion.done() and len(texts(self.s3.get(self.bucket, uploads=""), "Upload")) == 60:
-                pass
-            written = writing.send(b"e").answer()
+            wait_for("DeleteBucket has begun", lambda: deletion.done() or has_aborted_an_upload(), every=0)
+            writing.send(b"e")
+            written = writing.answer()
 
         # Either request may win, but a stored object is always locked.
         if written.status == 200:
@@ -79,18 +106,26 @@ class Requests(LockTest):
             self.assertEqual(text(self.s3.get(self.bucket, object_lock=""), "ObjectLockEnabled"), "Enabled")
             self.is_locked(written.headers["x-amz-version-id"])
         else:  # The settings were removed first.
-            self.assertEqual((written.status, deletion.result().status), (503, 204))
+            self.expect(written, 503)
+            self.expect(deletion.result(), 204)
 
     def test_only_an_existing_version_can_be_locked(self):
         self.assert_s3_error(self.put_legal_hold("ON"), 404, "NoSuchKey")
+
         self.put()
-        self.assert_s3_error(self.put_legal_hold("ON", versionId="1v"), 404, "NoSuchVersion")  # A valid but unused ID.
-        self.assert_s3_error(self.s3.get(self.object_key, retention=""), 404, "NoSuchObjectLockConfiguration")
-        self.assert_s3_error(self.s3.get(self.object_key, legal_hold=""), 404, "NoSuchObjectLockConfiguration")
+        unused_id = "1v"
+        self.assert_s3_error(self.put_legal_hold("ON", versionId=unused_id), 404, "NoSuchVersion")
+
+        # The refused requests have left the existing version without a lock.
+        retention = self.s3.get(self.object_key, retention="")
+        self.assert_s3_error(retention, 404, "NoSuchObjectLockConfiguration")
+        hold = self.s3.get(self.object_key, legal_hold="")
+        self.assert_s3_error(hold, 404, "NoSuchObjectLockConfiguration")
+
         marker = self.s3.delete(self.object_key).headers["x-amz-version-id"]
         self.assert_s3_error(self.put_legal_hold("ON", versionId=marker), 405, "MethodNotAllowed")
 
-    def test_governance(self):
+    def test_only_a_bypass_shortens_a_governance_retention_or_deletes_its_version(self):
         version = self.put({MODE: "GOVERNANCE", UNTIL: EARLY})
         self.is_locked(version)
 
@@ -100,48 +135,61 @@ class Requests(LockTest):
         self.ok(self.put_retention("GOVERNANCE", EARLY, BYPASS))
         self.assertEqual(self.lock_of(self.object_key), ("GOVERNANCE", EARLY, None))
 
-        # Only a bypass deletes the version.
+        # The shortened retention still binds the native API and DeleteObjects.
         self.expect(self.cluster.request("DELETE", self.object_key, query="versionId=" + version), 403)
         self.assertEqual(self.batch_errors(version), ["AccessDenied"])
-        self.assertEqual(self.batch_errors(self.put({MODE: "GOVERNANCE", UNTIL: EARLY}), BYPASS), [])
+
+        # With a bypass, both DeleteObjects and DeleteObject succeed.
+        second_version = self.put({MODE: "GOVERNANCE", UNTIL: EARLY})
+        self.assertEqual(self.batch_errors(second_version, BYPASS), [])
         self.expect(self.s3.delete(self.object_key, BYPASS, versionId=version), 204)
 
-    def test_compliance_binds_every_route(self):
+    def test_no_request_overrides_a_compliance_retention(self):
         version = self.put()
         self.ok(self.put_retention("COMPLIANCE", LATE))
         self.assert_denied(self.put_retention("COMPLIANCE", EARLY, BYPASS))
-        self.expect(self.s3.delete(self.object_key, tagging=""), 204)  # Changing the tags keeps the lock.
+
+        # A change of the tags keeps the lock.
+        self.expect(self.s3.delete(self.object_key, tagging=""), 204)
         self.is_locked(version, BYPASS)
         self.expect(self.cluster.request("DELETE", self.object_key, query="versionId=" + version), 403)
-        self.cluster.run_larder("rm", self.object_key)  # This adds a delete marker.
+
+        # `larder rm` only adds a delete marker, under which the version stays locked.
+        self.cluster.run_larder("rm", self.object_key)
         self.assertEqual(self.batch_errors(version, BYPASS), ["AccessDenied"])
         self.assert_s3_error(self.s3.delete(self.bucket), 409, "BucketNotEmpty")
         self.is_locked(version, BYPASS)
 
-    def test_default_retention(self):
-        self.ok(self.s3.put(self.bucket, configuration("<Mode>COMPLIANCE</Mode><Days>2</Days>"),
-                            object_lock=""))
+    def test_every_kind_of_write_gets_the_default_retention(self):
+        key = self.object_key
+        self.ok(self.s3.put(self.bucket, default_compliance(days=2), object_lock=""))
+        # This is the source of the copies, which must not inherit its lock.
+        self.put({MODE: "GOVERNANCE", UNTIL: EARLY, HOLD: "ON"})
+        # The native requests try to avoid the default with an internal header, whose retention ended in 1970.
+        forged = {"Larder-Retention": "GOVERNANCE 1"}
 
-        # A request's own lock takes precedence over the default.
+        self.ok(self.s3.put(key + "-s3", b"value"))
+        self.ok(self.s3.copy(key, key + "-copy"))
+        self.put_in_parts(key + "-parts", [b"part"])
+        self.expect(self.cluster.request("PUT", key + "-native", b"value", forged), 201)
+        self.expect(self.cluster.request("PUT", key + "-from", headers=forged, query="from=" + key), 201)
+
+        for suffix in ("-s3", "-copy", "-parts", "-native", "-from"):
+            with self.subTest(suffix):
+                mode, until, hold = self.lock_of(key + suffix)
+                self.assertEqual(mode, "COMPLIANCE")
+                self.assertAlmostEqual(seconds_of(until), time.time() + 2 * DAY, delta=600)
+                self.assertIsNone(hold)
+
+    def test_the_default_retention_spares_an_upload_with_its_own_lock_and_a_delete_marker(self):
+        self.ok(self.s3.put(self.bucket, default_compliance(days=2), object_lock=""))
+
         self.put({MODE: "GOVERNANCE", UNTIL: EARLY, HOLD: "ON"})
         self.assertEqual(self.lock_of(self.object_key), ("GOVERNANCE", EARLY, "ON"))
 
-        # Every other kind of write gets the default, and cannot avoid it with an internal header.
-        self.ok(self.s3.put(self.object_key + "-s3", b"value"))
-        self.ok(self.s3.copy(self.object_key, self.object_key + "-copy"))
-        self.put_in_parts(self.object_key + "-parts", [b"part"])
-        forged = {"Larder-Retention": "GOVERNANCE 1"}  # This retention would have ended in 1970.
-        self.expect(self.cluster.request("PUT", self.object_key + "-native", b"value", forged), 201)
-        self.expect(self.cluster.request("PUT", self.object_key + "-from", None, forged,
-                                         "from=" + self.object_key), 201)
-        for name in ("-s3", "-copy", "-parts", "-native", "-from"):
-            mode, until, hold = self.lock_of(self.object_key + name)
-            self.assertEqual((mode, hold), ("COMPLIANCE", None), name)
-            self.assertAlmostEqual(seconds_of(until), time.time() + 2 * DAY, delta=600)
-
-        # A multipart upload can have its own lock, and a delete marker has none.
         self.put_in_parts(self.object_key, [b"part"], {MODE: "GOVERNANCE", UNTIL: LATE, HOLD: "ON"})
         self.assertEqual(self.lock_of(self.object_key), ("GOVERNANCE", LATE, "ON"))
+
         marker = self.s3.delete(self.object_key).headers["x-amz-version-id"]
         self.expect(self.s3.delete(self.object_key, versionId=marker), 204)
 
@@ -151,11 +199,14 @@ class S3Groups(Joining, S3Masters):
 
 
 class Stores(LockTest, ShardsTest):
-    def test_rebuild(self):
+    def test_a_rebuilt_index_has_the_latest_lock_of_each_version(self):
         store = self.start_s3_store(volumes=1)
-        unchanged, changed, unlocked = (self.put({MODE: "GOVERNANCE", UNTIL: EARLY}) for _ in range(3))
+        unchanged = self.put({MODE: "GOVERNANCE", UNTIL: EARLY})
+        changed = self.put({MODE: "GOVERNANCE", UNTIL: EARLY})
+        unlocked = self.put({MODE: "GOVERNANCE", UNTIL: EARLY})
         self.ok(self.put_retention("COMPLIANCE", LATE, BYPASS, versionId=changed))
-        self.ok(self.put_retention(None, None, BYPASS, versionId=unlocked))  # This removes the retention.
+        # An empty retention removes the lock.
+        self.ok(self.put_retention(mode=None, until=None, fields=BYPASS, versionId=unlocked))
 
         store.master.kill()
         shutil.rmtree(store.path("index"))
@@ -171,60 +222,69 @@ class Stores(LockTest, ShardsTest):
         store.volumes[0].stop()
         self.assert_denied(self.s3.delete(self.object_key, BYPASS, versionId=changed))
 
-        # The changed retention has survived.
+        # The changed version is now the current one, and its new retention has survived.
         store.volumes[0].start()
         wait_for("the volume is back", lambda: self.s3.get(self.object_key).status == 200)
         self.assertEqual(self.lock_of(self.object_key), ("COMPLIANCE", LATE, None))
         self.is_locked(changed, BYPASS)
 
-    def test_permissions(self):
-        root, app = ("root", "secret-1"), ("app", "secret-2")
+    def store_with_credentials(self, account):
+        """Starts a store with the access keys ADMIN and APP, and makes self.s3 act as `account`."""
         secret = Secret()
-        accounts = file_with("%s %s admin\n%s %s read,write\n" % (*root, *app))
-        store = Cluster(**with_endpoint("--credentials", accounts, *secret.options, volumes=1,
-                                        volume_options=secret.options))
-        self.addCleanup(self._close, store)
-        self.use_new_bucket(store.master, account=root)
-        admin = self.s3
-        self.s3 = endpoint_of(store.master, account=app)
+        accounts = file_with(f"{' '.join(ADMIN)} admin\n{' '.join(APP)} read,write\n")
+        store = self.start_s3_store("--credentials", accounts, *secret.options, account=ADMIN, volumes=1,
+                                    volume_options=secret.options)
+        self.s3 = endpoint_of(store.master, account=account)
+        return store
 
-        # An account that may only read and write can neither bypass a lock nor configure one.
+    def test_read_and_write_permissions_neither_bypass_nor_configure_a_lock(self):
+        store = self.store_with_credentials(account=APP)
         version = self.put({MODE: "GOVERNANCE", UNTIL: LATE})
+
         self.is_locked(version, BYPASS)
         self.assertEqual(self.batch_errors(version, BYPASS), ["AccessDenied"])
         self.assert_denied(self.put_retention("GOVERNANCE", EARLY, BYPASS))
         self.assert_denied(self.s3.put(self.bucket, configuration(), object_lock=""))
+
         # The volume server's response does not reveal the internal header that holds the lock.
-        redirected = self.ok(store.request("GET", self.object_key, None, basic(":".join(app))))
+        redirected = self.ok(store.request("GET", self.object_key, headers=basic(":".join(APP))))
         self.assertNotIn("larder-retention", redirected.headers)
+
+        # The administrator can bypass the same lock.
+        admin = endpoint_of(store.master, account=ADMIN)
         self.expect(admin.delete(self.object_key, BYPASS, versionId=version), 204)
 
-        # DeleteObjects is sent to the bucket, but needs each permission for each of its keys.
-        self.s3 = admin
+    def test_delete_objects_needs_each_permission_for_the_key_and_not_only_for_the_bucket(self):
+        self.store_with_credentials(account=ADMIN)
         version = self.put({MODE: "GOVERNANCE", UNTIL: LATE})
+
         for action in "s3:BypassGovernanceRetention", "s3:DeleteObjectVersion":
-            deny = dict(Effect="Deny", Principal="*", Action=action,
-                        Resource="arn:aws:s3:::" + self.object_key[1:])
-            self.expect(admin.put(self.bucket, json.dumps({"Statement": [deny]}).encode(), policy=""), 204)
+            deny = {"Effect": "Deny", "Principal": "*", "Action": action,
+                    "Resource": "arn:aws:s3:::" + self.object_key.removeprefix("/")}
+            self.expect(self.s3.put(self.bucket, json.dumps({"Statement": [deny]}).encode(), policy=""), 204)
             self.assertEqual(self.batch_errors(version, BYPASS), ["AccessDenied"], action)
-        self.expect(admin.delete(self.bucket, policy=""), 204)
+
+        self.expect(self.s3.delete(self.bucket, policy=""), 204)
         self.assertEqual(self.batch_errors(version, BYPASS), [])
 
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
-    def test_masters_and_shards(self):
+    def test_locks_that_were_set_through_a_follower_move_to_a_new_shard(self):
         store = self.new_store(S3Groups, masters=2, etcds=1, volumes=1, subvolumes=1)
-        # The client uses the follower. Each key gets a locked version, and then a newer one.
-        self.use_new_bucket(next(master for master in store.masters if not store.report(master)["writes"]))
+        follower = next(master for master in store.masters if not store.report(master)["writes"])
+        self.use_new_bucket(follower)
+
+        # Each key gets a locked version, and then a newer one.
         versions = {}
-        for n in range(8):
-            self.object_key = "%s/k%d" % (self.bucket, n)
+        for number in range(8):
+            self.object_key = f"{self.bucket}/k{number}"
             versions[self.object_key] = self.put()
             self.ok(self.put_retention("GOVERNANCE", EARLY))
             self.put()
 
         # The locks still hold, and can be changed, after a second shard has joined.
-        store.join([])
-        for self.object_key, version in versions.items():
+        store.join(options=[])
+        for key, version in versions.items():
+            self.object_key = key
             self.is_locked(version)
             self.ok(self.put_legal_hold("ON", versionId=version))
             self.is_locked(version, BYPASS)

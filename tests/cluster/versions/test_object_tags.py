@@ -1,7 +1,8 @@
 """Object tags, and the sidecars that hold later changes to them.
 
 An object's first tags are stored in the attributes of its file. A sidecar is a small internal object that
-holds the tags if they are changed later, or if they do not fit there.
+holds the tags if they are changed later, or if they do not fit there. Each test has the S3 client self.s3 and
+its own self.bucket. A shard is a master that owns a share of the keys.
 """
 import shutil
 
@@ -27,12 +28,15 @@ class TagsTest(S3Test):
 
     def assert_tags(self, key, tags, **query):
         """Checks the tags, and their number in the response to a HEAD."""
-        answer = self.ok(self.s3.get(key, tagging="", **query))
-        self.assertEqual(dict(zip(texts(answer, "TagSet/Tag/Key"), texts(answer, "TagSet/Tag/Value"))), tags)
+        response = self.ok(self.s3.get(key, tagging="", **query))
+        names = texts(response, "TagSet/Tag/Key")
+        values = texts(response, "TagSet/Tag/Value")
+        self.assertEqual(dict(zip(names, values)), tags)
+
         count = self.ok(self.s3.head(key, **query)).headers.get("x-amz-tagging-count")
         self.assertEqual(count, str(len(tags)) if tags else None)
 
-    def rebuild(self, store):
+    def lose_and_rebuild_index(self, store):
         store.master.kill()
         shutil.rmtree(store.path("index"))
         store.run_larder("rebuild", "--db", store.path("index"), "--replicas", str(len(store.volumes)),
@@ -48,105 +52,165 @@ class Requests(TagsTest):
         self.ok(self.s3.put(key, b"value", {"x-amz-tagging": "a=1&b=2", "x-amz-meta-m": "kept"}))
         before = self.s3.head(key).headers
         self.assert_tags(key, {"a": "1", "b": "2"})
+
         for tags in ({"c": "3"}, LARGEST, {}, {"d": "4"}):
             self.tag(key, tags)
             self.assert_tags(key, tags)
         self.expect(self.s3.delete(key, tagging=""), 204)
         self.assert_tags(key, {})
-        self.assert_object(key, b"value", {name: before[name] for name in ("etag", "last-modified", "x-amz-meta-m")})
 
-    def test_copies_and_multipart_uploads(self):
-        key, copy = self.bucket + "/k", self.bucket + "/copy"
+        unchanged = {name: before[name] for name in ("etag", "last-modified", "x-amz-meta-m")}
+        self.assert_object(key, b"value", unchanged)
+
+    def put_retagged_multipart_object(self):
+        """Uploads an object with the tag a=1, changes its tags to b=2, and returns its key."""
+        key = self.bucket + "/k"
         self.put_in_parts(key, [b"part"], {"x-amz-tagging": "a=1"})
         self.assert_tags(key, {"a": "1"})
         self.tag(key, {"b": "2"})
+        return key
 
-        cases = [
-            # The headers of the copy request, and the tags that the copy gets.
-            ({}, {"b": "2"}),
-            ({"x-amz-metadata-directive": "REPLACE", "x-amz-tagging": "c=3"}, {"b": "2"}),
-            ({"x-amz-tagging-directive": "REPLACE", "x-amz-tagging": "c=3"}, {"c": "3"}),
-            ({"x-amz-tagging-directive": "REPLACE"}, {}),
-        ]
-        for fields, tags in cases:
-            self.ok(self.s3.copy(key, copy, fields))
-            self.assert_tags(copy, tags)
-        self.assert_s3_error(self.s3.copy(key, copy, {"x-amz-tagging-directive": "MERGE"}), 400, "InvalidArgument")
+    def test_a_copy_gets_the_current_tags_unless_the_tagging_directive_replaces_them(self):
+        source = self.put_retagged_multipart_object()
+        copy = self.bucket + "/copy"
 
-        # A copy through the native API keeps the tags.
-        self.expect(self.cluster.request("PUT", copy + "2", query="from=" + key), 201)
-        self.assert_tags(copy + "2", {"b": "2"})
+        self.ok(self.s3.copy(source, copy))
+        self.assert_tags(copy, {"b": "2"})
 
-    def test_refusals(self):
+        # The directive for metadata does not apply to tags.
+        self.ok(self.s3.copy(source, copy, {"x-amz-metadata-directive": "REPLACE", "x-amz-tagging": "c=3"}))
+        self.assert_tags(copy, {"b": "2"})
+
+        self.ok(self.s3.copy(source, copy, {"x-amz-tagging-directive": "REPLACE", "x-amz-tagging": "c=3"}))
+        self.assert_tags(copy, {"c": "3"})
+
+        self.ok(self.s3.copy(source, copy, {"x-amz-tagging-directive": "REPLACE"}))
+        self.assert_tags(copy, {})
+
+        refusal = self.s3.copy(source, copy, {"x-amz-tagging-directive": "MERGE"})
+        self.assert_s3_error(refusal, 400, "InvalidArgument")
+
+    def test_a_native_copy_gets_the_current_tags(self):
+        source = self.put_retagged_multipart_object()
+        copy = self.bucket + "/copy"
+
+        self.expect(self.cluster.request("PUT", copy, query="from=" + source), 201)
+
+        self.assert_tags(copy, {"b": "2"})
+
+    def test_requests_for_tags_name_a_missing_key_or_bucket(self):
+        response = self.s3.put(self.bucket + "/k", tagging([("a", "1")]), tagging="")
+        self.assert_s3_error(response, 404, "NoSuchKey")
+        self.expect(self.s3.head(self.bucket + "/k"), 404)
+
+        response = self.s3.get("/no-bucket/k", tagging="")
+        self.assert_s3_error(response, 404, "NoSuchBucket")
+
+    def test_an_upload_with_a_repeated_tag_stores_nothing(self):
         key = self.bucket + "/k"
-        self.assert_s3_error(self.s3.put(key, tagging([("a", "1")]), tagging=""), 404, "NoSuchKey")
-        self.assert_s3_error(self.s3.get("/no-bucket/k", tagging=""), 404, "NoSuchBucket")
-        self.assert_s3_error(self.s3.put(key, b"", {"x-amz-tagging": "a=1&a=2"}), 400, "InvalidTag")
+
+        response = self.s3.put(key, b"", {"x-amz-tagging": "a=1&a=2"})
+
+        self.assert_s3_error(response, 400, "InvalidTag")
         self.expect(self.s3.head(key), 404)
 
-        # Invalid tags and malformed documents leave the object's tags as they are.
+    def test_invalid_tags_change_nothing(self):
+        key = self.bucket + "/k"
         self.ok(self.s3.put(key, b"", {"x-amz-tagging": "a=1"}))
-        invalid_tags = [
-            [(number, number) for number in range(11)],  # more than 10 tags
-            [("k" * 129, "")],  # a name of more than 128 characters
-            [("k", "v" * 257)],  # a value of more than 256 characters
-            [("", "v")],  # an empty name
-            [("a", 1), ("a", 2)],  # a repeated name
-            [("aws:a", 1)],  # a reserved prefix
-            [("a", "line&#10;break")],  # a control character
-        ]
-        for pairs in invalid_tags:
-            self.assert_s3_error(self.s3.put(key, tagging(pairs), tagging=""), 400, "InvalidTag")
-        for body in (b"", b"<Tagging/>", b"<Other><TagSet/></Other>", b"<Tagging><TagSet>",
-                     b"<Tagging><TagSet><Tag><Key>a</Key></Tag></TagSet></Tagging>"):
-            self.assert_s3_error(self.s3.put(key, body, tagging=""), 400, "MalformedXML")
+        cases = {
+            "more than 10 tags": [(number, number) for number in range(11)],
+            "a name of more than 128 characters": [("k" * 129, "")],
+            "a value of more than 256 characters": [("k", "v" * 257)],
+            "an empty name": [("", "v")],
+            "a repeated name": [("a", 1), ("a", 2)],
+            "a reserved prefix": [("aws:a", 1)],
+            "a control character": [("a", "line&#10;break")],
+        }
+
+        for name, pairs in cases.items():
+            with self.subTest(name):
+                self.assert_s3_error(self.s3.put(key, tagging(pairs), tagging=""), 400, "InvalidTag")
+
+        self.assert_tags(key, {"a": "1"})
+
+    def test_a_malformed_document_changes_nothing(self):
+        key = self.bucket + "/k"
+        self.ok(self.s3.put(key, b"", {"x-amz-tagging": "a=1"}))
+        cases = {
+            "an empty body": b"",
+            "no TagSet": b"<Tagging/>",
+            "another root": b"<Other><TagSet/></Other>",
+            "unclosed elements": b"<Tagging><TagSet>",
+            "a tag without a value": b"<Tagging><TagSet><Tag><Key>a</Key></Tag></TagSet></Tagging>",
+        }
+
+        for name, body in cases.items():
+            with self.subTest(name):
+                self.assert_s3_error(self.s3.put(key, body, tagging=""), 400, "MalformedXML")
+
         self.assert_tags(key, {"a": "1"})
 
     def test_clients_cannot_send_the_internal_header(self):
         self.ok(self.s3.put(self.bucket + "/s3", b"1", {"Larder-Tags": "a=1"}))
         self.expect(self.cluster.request("PUT", self.bucket + "/native", b"1", {"Larder-Tags": "a=1"}), 201)
+
         self.assert_tags(self.bucket + "/s3", {})
         self.assert_tags(self.bucket + "/native", {})
-        # Nor do clients receive that header when the master relays a tagged object.
+
+    def test_clients_do_not_receive_the_internal_header_when_the_master_relays_an_object(self):
         self.ok(self.s3.put(self.bucket + "/k", b"1", {"x-amz-tagging": "a=1"}))
         relayed = self.ok(self.cluster.request("GET", self.bucket + "/k", query="relay"))
         self.assertNotIn("larder-tags", relayed.headers)
 
     def test_the_sidecar_goes_with_its_object(self):
         key = self.bucket + "/k"
-
         self.ok(self.s3.put(key, b"same"))
-        for fate in "deleted", "overwritten", "unlinked":
+
+        def add_sidecar():
             self.tag(key, {"a": "1"})
             self.assertTrue(files_of(self.cluster, SIDECARS + key))
 
-            if fate == "deleted":
-                self.expect(self.s3.delete(key), 204)
-            elif fate == "unlinked":
-                self.expect(self.cluster.request("UNLINK", key), 204)
-            self.ok(self.s3.put(key, b"same"))
-
+        def assert_sidecar_is_gone():
             self.assert_tags(key, {})
             wait_for("the sidecar is removed", lambda: not files_of(self.cluster, SIDECARS + key))
 
+        # The object is deleted, and written again with the same content.
+        add_sidecar()
+        self.expect(self.s3.delete(key), 204)
+        self.ok(self.s3.put(key, b"same"))
+        assert_sidecar_is_gone()
+
+        # It is overwritten.
+        add_sidecar()
+        self.ok(self.s3.put(key, b"same"))
+        assert_sidecar_is_gone()
+
+        # It is unlinked, and written again.
+        add_sidecar()
+        self.expect(self.cluster.request("UNLINK", key), 204)
+        self.ok(self.s3.put(key, b"same"))
+        assert_sidecar_is_gone()
+
 
 class Recovery(TagsTest, ShardsTest):
-    def test_new_objects_with_large_tags(self):
+    def test_large_tags_from_every_kind_of_write_survive_a_rebuild(self):
         store = self.start_s3_store(volumes=1)
-        put, joined, copy, native = keys = [self.bucket + name
-                                            for name in ("/put", "/joined", "/copy", "/native")]
-        self.ok(self.s3.put(put, b"value", LARGE_HEADERS))
-        self.put_in_parts(joined, [b"value"], LARGE_HEADERS)
-        self.ok(self.s3.copy(put, copy))
-        self.expect(store.request("PUT", native, query="from=" + put), 201)
+        uploaded = self.bucket + "/put"
+        multipart = self.bucket + "/joined"
+        s3_copy = self.bucket + "/copy"
+        native_copy = self.bucket + "/native"
+        self.ok(self.s3.put(uploaded, b"value", LARGE_HEADERS))
+        self.put_in_parts(multipart, [b"value"], LARGE_HEADERS)
+        self.ok(self.s3.copy(uploaded, s3_copy))
+        self.expect(store.request("PUT", native_copy, query="from=" + uploaded), 201)
 
         def assert_complete():
-            for key in keys:
+            for key in (uploaded, multipart, s3_copy, native_copy):
                 self.assert_tags(key, LARGE)
                 self.assert_object(key, b"value", {"x-amz-meta-m": LARGE_HEADERS["x-amz-meta-m"]})
 
         assert_complete()
-        self.rebuild(store)
+        self.lose_and_rebuild_index(store)
         assert_complete()
 
     def test_a_new_object_does_not_inherit_a_sidecar_that_has_survived(self):
@@ -161,11 +225,11 @@ class Recovery(TagsTest, ShardsTest):
         self.expect(self.s3.delete(key), 204)
         store.wait_idle()
         shutil.copy2(store.path("saved"), sidecar)
-        self.rebuild(store)
+        self.lose_and_rebuild_index(store)
         self.ok(self.s3.put(key, b"same"))
         self.assert_tags(key, {})
 
-    def test_shards(self):
+    def test_tags_move_with_their_keys_to_a_new_shard(self):
         store = self.new_store(Shards, **with_endpoint(volumes=1))
         self.use_new_bucket(store.master)
         keys = ["%s/k%d" % (self.bucket, n) for n in range(12)]
@@ -174,7 +238,7 @@ class Recovery(TagsTest, ShardsTest):
             self.tag(key, {"before": key})
 
         # After a shard has joined, the tags are intact, and can be changed, copied and set by an upload.
-        store.join([])
+        store.join(options=[])
         for key in keys:
             self.assert_tags(key, {"before": key})
             self.tag(key, {"after": key})

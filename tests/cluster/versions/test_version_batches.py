@@ -17,6 +17,8 @@ from s3 import texts
 from waiting import wait_for
 
 COUNT = 140  # The master deletes at most 128 versions in one round, so this needs several rounds.
+# Deleted one after the other, each version would take at least two index writes.
+MAX_INDEX_WRITES = 1.5 * COUNT
 
 
 def index_writes(master):
@@ -26,7 +28,8 @@ def index_writes(master):
 
 class Batches(HistoryTest, NotificationTest):
     def delete_versions(self, name, versions, etags=None):
-        """Returns the IDs of the deleted versions, and the error codes of the others by ID."""
+        """Sends one DeleteObjects, and updates self.histories. `etags` has the conditions of some versions.
+        Returns the IDs of the deleted versions, and the error codes of the others by ID."""
         objects = ""
         for version in versions:
             condition = f"<ETag>{etags[version]}</ETag>" if version in (etags or {}) else ""
@@ -40,66 +43,98 @@ class Batches(HistoryTest, NotificationTest):
         return deleted, dict(errors)
 
     def add_versions(self, name, count):
-        """Adds versions, of which every fifth is a delete marker, and returns their IDs."""
-        return [self.write(self.bucket + "/" + name, None if n % 5 == 4 else b"%d" % n) for n in range(count)]
+        """Adds versions, of which every fifth is a delete marker, and returns their IDs, oldest first. The
+        content of a version is its position in that list."""
+        versions = []
+        for position in range(count):
+            is_marker = position % 5 == 4
+            data = None if is_marker else b"%d" % position
+            versions.append(self.write(f"{self.bucket}/{name}", data))
+        return versions
 
-    def test_versions_share_index_writes(self):
-        """One after the other, each version would take at least two index writes."""
+    def add_versions_to_delete(self, name):
+        """Adds COUNT versions. Returns all of the key's IDs, oldest first, except two that are to remain."""
+        self.add_versions(name, COUNT)
+        versions = list(self.histories[f"{self.bucket}/{name}"])
+        remaining = {versions[2], versions[7]}
+        return [version for version in versions if version not in remaining]
+
+    def assert_deletes_with_few_index_writes(self, store, name, versions):
+        store.settle()
+        before = index_writes(store.master)
+
+        deleted, errors = self.delete_versions(name, versions)
+
+        self.assertLess(index_writes(store.master) - before, MAX_INDEX_WRITES, name)
+        self.assertCountEqual(deleted, versions)
+        self.assertEqual(errors, {})
+
+    def test_the_versions_in_delete_objects_share_index_writes_in_any_order(self):
         store = self.start_s3_store(*SHORT_DAY, volumes=1)
         self.write(self.bucket + "/newest", b"null")  # This key also has a version from before versioning.
         self.set_versioning()
 
-        # DeleteObjects removes all but two versions of a key, in each of these orders.
-        orders = {"newest": list.reverse, "oldest": lambda _: None, "shuffled": random.Random(1).shuffle}
-        for name, arrange in orders.items():
-            self.add_versions(name, COUNT)
-            versions = list(self.histories[self.bucket + "/" + name])
-            del versions[7], versions[2]
-            arrange(versions)
-            store.settle()
-            before = index_writes(store.master)
-            deleted, errors = self.delete_versions(name, versions)
-            self.assertLess(index_writes(store.master) - before, 1.5 * COUNT, name)
-            self.assertEqual((sorted(deleted), errors), (sorted(versions), {}))
+        newest_first = self.add_versions_to_delete("newest")[::-1]
+        self.assert_deletes_with_few_index_writes(store, "newest", newest_first)
+
+        oldest_first = self.add_versions_to_delete("oldest")
+        self.assert_deletes_with_few_index_writes(store, "oldest", oldest_first)
+
+        shuffled = self.add_versions_to_delete("shuffled")
+        random.Random(1).shuffle(shuffled)
+        self.assert_deletes_with_few_index_writes(store, "shuffled", shuffled)
+
         self.assert_histories()
         self.wait_replicas(store)
 
-        # A lifecycle rule removes all but the three newest versions.
+    def test_versions_that_expire_share_index_writes(self):
+        store = self.start_s3_store(*SHORT_DAY, volumes=1)
+        self.set_versioning()
         key = self.bucket + "/expiring"
         versions = [self.write(key, b"x") for _ in range(COUNT)]
         store.settle()
         before = index_writes(store.master)
-        self.set_rules(rule(noncurrent(NoncurrentDays=1, NewerNoncurrentVersions=2), "expiring"))
+
+        # The rule keeps the current version and two noncurrent ones.
+        self.set_rules(rule(noncurrent(NoncurrentDays=1, NewerNoncurrentVersions=2), prefix="expiring"))
+
         wait_for("the versions have expired", lambda: set(files_by_version(store, key)) == set(versions[-3:]))
-        self.assertLess(index_writes(store.master) - before, 1.5 * COUNT)
+        self.assertLess(index_writes(store.master) - before, MAX_INDEX_WRITES)
 
     def test_each_expired_version_has_its_own_event(self):
         store = self.notifying_store(*SHORT_DAY, "--protect")
         self.notify(webhook_rule("app", "s3:LifecycleExpiration:*"))
         self.set_versioning()
-        versions = self.add_versions("k", 13)
-        self.set_rules(rule(noncurrent(NoncurrentDays=1), "k"))
-        self.receiver.wait(12, self.bucket + "/")  # Every version but the current one expires.
-        self.assertCountEqual([event.version for event in self.all_events(store.master)], versions[:-1])
+        *expiring, _current = self.add_versions("k", count=13)
+
+        self.set_rules(rule(noncurrent(NoncurrentDays=1), prefix="k"))
+
+        self.receiver.wait(len(expiring), self.bucket + "/")
+        self.assertCountEqual([event.version for event in self.all_events(store.master)], expiring)
 
     def test_each_version_has_its_own_result(self):
         store = self.notifying_store()
         self.bucket += "-locked"
         self.ok(self.s3.put(self.bucket, b"", {"x-amz-bucket-object-lock-enabled": "true"}))
         self.notify(webhook_rule("app", "s3:ObjectRemoved:Delete"))
-        versions = self.add_versions("k", 13)
-        held, changed, missing = versions[5], versions[7], versions[1]
-        self.ok(self.s3.put(self.bucket + "/k", b"<LegalHold><Status>ON</Status></LegalHold>", versionId=held,
-                            **{"legal-hold": ""}))
+
+        versions = self.add_versions("k", count=13)
+        missing = versions[1]
+        repeated = versions[3]
+        held = versions[5]
+        wrong_etag = versions[7]
+        right_etag = versions[8]
+        hold = b"<LegalHold><Status>ON</Status></LegalHold>"
+        self.ok(self.s3.put(self.bucket + "/k", hold, legal_hold="", versionId=held))
         self.delete_versions("k", [missing])
 
-        # Only the held version and the version with a wrong ETag fail. Missing and repeated versions succeed.
-        # Version n has the content n, so the ETag for version 8 is right.
-        deleted, errors = self.delete_versions("k", [*versions[::-1], versions[3]],
-                                               {changed: md5(b"other"), versions[8]: md5(b"8")})
-        self.assertEqual(errors, {held: "AccessDenied", changed: "PreconditionFailed"})
+        deleted, errors = self.delete_versions("k", [*reversed(versions), repeated],
+                                               etags={wrong_etag: md5(b"other"), right_etag: md5(b"8")})
+
+        # Only two versions fail. The missing version and the repeated one are reported as deleted.
+        self.assertEqual(errors, {held: "AccessDenied", wrong_etag: "PreconditionFailed"})
         gone = [version for version in versions if version not in errors]
-        self.assertCountEqual(deleted, [*gone, versions[3]])
+        self.assertCountEqual(deleted, [*gone, repeated])
         self.assert_histories()
 
         # Each deleted version causes exactly one event.
@@ -110,18 +145,23 @@ class Batches(HistoryTest, NotificationTest):
         version 3 current, so only that version is refused."""
         self.start_s3_store("--protect", volumes=1)
         self.set_versioning()
-        versions = self.add_versions("k", 5)
+        versions = self.add_versions("k", count=5)
+
         _, errors = self.delete_versions("k", versions[::-1])
+
         self.assertEqual(list(errors), [versions[3]])
         self.assert_histories()
 
-    def test_other_clients_write_meanwhile(self):
+    def test_versions_that_are_written_during_a_batch_survive(self):
         store = self.start_s3_store(volumes=1)
         self.set_versioning()
         versions = self.add_versions("k", COUNT)
-        with ThreadPoolExecutor(1) as pool:
+
+        with ThreadPoolExecutor(max_workers=1) as pool:
             deleting = pool.submit(self.delete_versions, "k", versions[::-1])
-            self.add_versions("k", 8)
-            self.assertEqual(deleting.result()[1], {})
+            self.add_versions("k", count=8)
+            _, errors = deleting.result()
+
+        self.assertEqual(errors, {})
         self.assert_histories()
         self.wait_replicas(store)

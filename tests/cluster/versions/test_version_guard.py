@@ -1,4 +1,8 @@
-"""Versioning needs servers that support it. The old release is built from git."""
+"""Versioning can be enabled only while every server supports it, and then keeps older servers out.
+
+self.earlier is the directory of a release without versions, which is built from git. A shard is a master that
+owns a share of the keys.
+"""
 import shutil
 import unittest
 
@@ -19,8 +23,9 @@ class GuardTest(HistoryTest, ShardsTest):
     def setUpClass(cls):
         cls.earlier = build_release(RELEASE_WITHOUT_VERSIONS)
 
-    def open_store(self, *kind, **options):
-        store = self.new_store(*kind, **with_endpoint(replicas=1, **options))
+    def open_store(self, **options):
+        """Starts a store with one replica, and provides the S3 client self.s3 and an empty self.bucket."""
+        store = self.new_store(**with_endpoint(replicas=1, **options))
         self.use_new_bucket(store.master)
         return store
 
@@ -30,7 +35,7 @@ class GuardTest(HistoryTest, ShardsTest):
         server.argv = from_release(programs, server.argv)
         return server.start()
 
-    def assert_refused(self, server, cause, status=409):
+    def assert_versioning_is_refused(self, server, cause, status=409):
         """Tries to enable versioning until the refusal names the server and the cause. Versioning must stay
         off meanwhile."""
         def refused():
@@ -46,17 +51,20 @@ class GuardTest(HistoryTest, ShardsTest):
                  lambda: self.expect(versioning(self.s3, self.bucket), 200, 409, 503).status == 200,
                  every=0.1)
 
-    def test_volumes(self):
+    def test_versioning_and_old_volume_servers_exclude_each_other(self):
         store = self.open_store(volumes=1)
 
-        # An old volume server prevents versioning, even while it is offline.
+        # An old volume server prevents versioning.
         old = self.restart_from(store.new_volume(start=False), self.earlier)
         self.expect(fetch("POST", store.url + "/admin/add-volume", old.url.encode()), 200)
-        self.assert_refused(old, "too old")
+        self.assert_versioning_is_refused(old, "too old")
+
+        # It does so even while it is offline. A restarted master does not know its release, and says 503.
         old.stop()
-        # A restarted master does not know the release of the stopped volume, and so refuses with 503.
         self.restart_from(store.master, BIN)
-        self.assert_refused(old, "has not responded", 503)
+        self.assert_versioning_is_refused(old, "has not responded", status=503)
+
+        # Its upgrade removes the obstacle.
         self.restart_from(old, BIN)
         self.set_versioning()
 
@@ -70,44 +78,45 @@ class GuardTest(HistoryTest, ShardsTest):
         wait_for("the status names the downgraded volume",
                  lambda: "too old for object versions" in store.run_larder("status", exit_status=ANY).stdout,
                  every=0.1)
-        for n in range(12):
-            key = "%s/%d" % (self.bucket, n)
+        for number in range(12):
+            key = f"{self.bucket}/{number}"
             self.write(key, b"data")
-            self.assertFalse(files_by_version(store, key, [old]))
+            self.assertFalse(files_by_version(store, key, volumes=[old]))
 
     @unittest.skipUnless(shutil.which("nginx"), "no nginx")
-    def test_nginx(self):
+    def test_an_nginx_volume_prevents_versioning(self):
         store = self.open_store(volumes=1)
         nginx = store.new_volume(nginx=True)
         self.expect(fetch("POST", store.url + "/admin/add-volume", nginx.url.encode()), 200)
-        self.assert_refused(nginx, "WebDAV")
+        self.assert_versioning_is_refused(nginx, "WebDAV")
 
     @needs_replicas("adds a shard of an earlier release")
-    def test_shards(self):
+    def test_versioning_and_old_shards_exclude_each_other(self):
         store = self.open_store(volumes=1)
-        shard = self.restart_from(store.new_shard([]), self.earlier)
+        shard = self.restart_from(store.new_shard(options=[]), self.earlier)
         store.wait_settled()
-        self.assert_refused(shard, "too old")
+        self.assert_versioning_is_refused(shard, "too old")
         self.restart_from(shard, BIN)
         self.enable_after_upgrade()
 
         # With versioning, an old shard may not join.
-        another = store.new_shard([])
+        another = store.new_shard(options=[])
         store.joined.remove(another)  # The test runs this master itself, so the harness must not.
         ended = run_command(*from_release(self.earlier, another.argv), exit_status=1)
         self.assertIn(another.address + " is too old for object versions", ended.stderr)
         self.assertEqual(len(store.map(store.master)["shards"]), 2)  # The third has not joined.
 
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
-    def test_masters_of_a_cluster(self):
-        store = self.open_store(Groups, masters=1, etcds=1, volumes=1)
+    def test_an_old_master_of_the_cluster_prevents_versioning(self):
+        store = self.open_store(kind=Groups, masters=1, etcds=1, volumes=1)
         old = store.add_master(options=[])
         self.restart_from(old, self.earlier)
         wait_for("the old master has published its position",
                  lambda: len(store.state(store.master)["members"]) == 2)
+
         # An old master prevents versioning even while it is stopped.
         old.stop()
-        self.assert_refused(old, "too old")
+        self.assert_versioning_is_refused(old, "too old")
         self.restart_from(old, BIN)
         self.enable_after_upgrade()
 

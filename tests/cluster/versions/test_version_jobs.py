@@ -17,6 +17,7 @@ import unittest
 from concurrent.futures import ThreadPoolExecutor
 
 from coding import needs_replicas
+from corruption import url_of
 from harness import fetch, free_port
 from histories import HistoryTest, files_by_version
 from late_md5 import MD5, PARTS, WHOLE, LateTest
@@ -31,7 +32,7 @@ TAGS = b"<Tagging><TagSet><Tag><Key>colour</Key><Value>red</Value></Tag></TagSet
 
 
 class JobTest(HistoryTest):
-    def tag(self, key):
+    def tag_null_version(self, key):
         """Gives the key's null version a sidecar."""
         self.ok(self.s3.put(key, TAGS, tagging="", versionId="null"))
 
@@ -51,92 +52,132 @@ class JobTest(HistoryTest):
 
 
 class RepairTest(JobTest, LateTest):
+    def two_oldest_versions(self, key):
+        """Returns the data of the key's null version and of the next one, by ID. Both are noncurrent."""
+        return dict(list(self.histories[key].items())[:2])
+
+    def check_repair_of_corrupt_replicas(self, store, key):
+        for version in self.two_oldest_versions(key):
+            [path] = files_by_version(store, key, volumes=[store.volumes[0]])[version]
+            corrupt_start(path)
+            # With this header, the volume fails the read instead of redirecting it.
+            response = fetch("GET", url_of(store, path), headers={"Larder-Internal": "1"}, follow=False)
+            self.expect(response, 404, 500)
+
+        self.wait_replicas(store)
+
+    def check_repair_after_reads(self, store, key):
+        for version, data in self.two_oldest_versions(key).items():
+            path = files_by_version(store, key)[version][0]
+            os.unlink(path)
+
+            def read_and_find_repaired(version=version, data=data, path=path):
+                response = self.ok(self.s3.get(key, versionId=version))
+                self.assertEqual(response.body, data)
+                return os.path.exists(path)
+            wait_for("the reads cause a repair", read_and_find_repaired)
+
+    def check_redirect_to_a_missing_replica(self, store, key):
+        url = store.request("GET", key, follow=False).headers["location"]
+        current, data = list(self.histories[key].items())[-1]
+        [path] = files_by_version(store, key, volumes=[store.volume_of(url)])[current]
+        os.unlink(path)
+
+        response = self.ok(fetch("GET", url, follow=True))
+
+        self.assertEqual(response.body, data)
+        self.wait_replicas(store)
+
+    def check_recovery_of_attributes(self, store, key):
+        for version, data in self.two_oldest_versions(key).items():
+            [path] = files_by_version(store, key, volumes=[store.volumes[0]])[version]
+            for name in os.listxattr(path):
+                os.removexattr(path, name)
+
+            response = self.ok(fetch("GET", url_of(store, path), follow=False))
+
+            self.assertEqual(response.body, data)
+            self.assertTrue(os.listxattr(path), version)
+
+    def check_audit(self, store, key):
+        """Gives the key an orphan, and removes one replica of each of its versions."""
+        files = files_by_version(store, key)
+        _null, first_version = self.two_oldest_versions(key)
+        original = files[first_version][0]
+        orphan = original.rpartition(".")[0] + ".77v"  # The index has no version with this ID.
+        shutil.copy2(original, orphan)
+        for paths in files.values():
+            os.unlink(paths[0])
+        second = int(time.time())  # Listings give the files' times in whole seconds.
+        wait_for("all files are old enough to be orphans", lambda: time.time() > second + 1.01)
+
+        report = self.audit(store, store.master)
+
+        self.assertEqual(report["suspects"], len(files))  # These are the versions that lack a replica.
+        self.assertEqual(report["orphans"], 1)
+        self.wait_replicas(store)
+
+    def check_rebalance(self, store, key):
+        for paths in files_by_version(store, key).values():
+            os.unlink(paths[0])
+
+        store.run_larder("rebalance", "--all")
+
+        self.wait_replicas(store)
+
     @needs_replicas("rebalances a store of two volumes")
-    def test_bad_replicas_of_noncurrent_versions(self):
+    def test_every_kind_of_repair_reaches_noncurrent_versions(self):
+        """The steps share a store, so that the audit also meets the replicas that earlier steps repaired."""
         store = self.start_s3_store(*FAST, volumes=2, replicas=2)
         # This postpones the automatic pass, which would find the problems first.
         self.audit(store, store.master)
-        key, missing, stripped, deleted = self.fill()
+        first_key, second_key, third_key, fourth_key = self.fill(count=4)
         for volume in store.volumes:
             wait_for("the volume knows its master",
                      lambda volume=volume: store.admin("/admin/health", volume).get("master"))
 
         with self.subTest("a volume reports corruption"):
-            for version in list(self.histories[key])[:2]:
-                path = files_by_version(store, key, store.volumes[:1])[version][0]
-                corrupt_start(path)
-                url = store.volumes[0].url + path.removeprefix(store.volumes[0].dir)
-                # With this header, the volume fails the read instead of redirecting it.
-                self.expect(fetch("GET", url, None, {"Larder-Internal": "1"}, follow=False), 404, 500)
-            self.wait_replicas(store)
+            self.check_repair_of_corrupt_replicas(store, first_key)
 
         with self.subTest("a reader finds a replica missing"):
-            for version, data in list(self.histories[missing].items())[:2]:
-                path = files_by_version(store, missing)[version][0]
-                os.unlink(path)
-
-                def repaired(version=version, data=data, path=path):
-                    self.assertEqual(self.ok(self.s3.get(missing, versionId=version)).body, data)
-                    return os.path.exists(path)
-                wait_for("the reads cause a repair", repaired)
+            self.check_repair_after_reads(store, second_key)
 
         with self.subTest("a volume sends a reader of the current version back"):
-            url = store.request("GET", key, follow=False).headers["location"]
-            version, data = list(self.histories[key].items())[-1]
-            os.unlink(files_by_version(store, key, [store.volume_of(url)])[version][0])
-            self.assertEqual(self.ok(fetch("GET", url, follow=True)).body, data)
-            self.wait_replicas(store)
+            self.check_redirect_to_a_missing_replica(store, first_key)
 
         with self.subTest("a volume asks for lost attributes"):
-            for version, data in list(self.histories[stripped].items())[:2]:
-                path = files_by_version(store, stripped, store.volumes[:1])[version][0]
-                for name in os.listxattr(path):
-                    os.removexattr(path, name)
-                url = store.volumes[0].url + path.removeprefix(store.volumes[0].dir)
-                self.assertEqual(self.ok(fetch("GET", url, follow=False)).body, data)
-                self.assertTrue(os.listxattr(path), version)
+            self.check_recovery_of_attributes(store, third_key)
 
         with self.subTest("the audit finds what is missing, and removes only orphans"):
-            self.tag(key)
-            files = files_by_version(store, deleted)
-            original = files[list(self.histories[deleted])[1]][0]
-            orphan = original.rpartition(".")[0] + ".77v"  # The index has no version with this ID.
-            shutil.copy2(original, orphan)
-            for paths in files.values():
-                os.unlink(paths[0])
-            second = int(time.time())  # Listings give the files' times in whole seconds.
-            wait_for("all files are old enough to be orphans", lambda: time.time() > second + 1.01)
-            report = self.audit(store, store.master)
-            # "suspects" counts the versions that lack a replica.
-            self.assertEqual((report["suspects"], report["orphans"]), (len(files), 1))
-            self.wait_replicas(store)
-            self.assert_tagged(key)
+            self.tag_null_version(first_key)  # The sidecar must not be mistaken for an orphan.
+            self.check_audit(store, fourth_key)
+            self.assert_tagged(first_key)
 
         with self.subTest("a rebalance replaces what is missing"):
-            for paths in files_by_version(store, missing).values():
-                os.unlink(paths[0])
-            store.run_larder("rebalance", "--all")
-            self.wait_replicas(store)
+            self.check_rebalance(store, second_key)
+
         self.assert_histories()
 
-    def test_a_running_volume_is_given_up(self):
+    def test_a_running_volume_with_every_kind_of_file_can_be_given_up(self):
         """No volume is spare, so the command has to read every kind of file."""
         store = self.start_s3_store(*FAST, volumes=2, replicas=2)
         key, *_ = self.fill()
-        self.tag(key)
+        self.tag_null_version(key)
         self.expect(store.put("/unlinked", "x"), 201)
         self.expect(fetch("UNLINK", store.url + "/unlinked"), 204)
+
         store.run_larder("remove-volume", "--lost", store.volumes[0].address)
+
         self.assert_tagged(key)
 
     @needs_replicas("shrinks the store to two volumes")
-    def test_a_lost_disk_and_a_drain(self):
+    def test_histories_survive_a_lost_volume_and_a_drain(self):
         store = self.start_s3_store(*FAST, volumes=4, replicas=2)
         keys = self.fill()
-        self.tag(keys[0])
+        self.tag_null_version(keys[0])
         # With versioning suspended, a delete replaces the null version with a null delete marker.
         self.set_versioning("Suspended")
-        self.write(keys[1], None)
+        self.write(keys[1], data=None)
 
         # One volume is lost, and another is drained.
         lost, drained, *others = store.volumes
@@ -158,17 +199,18 @@ class RepairTest(JobTest, LateTest):
 
     def test_the_tombstone_of_a_version_spares_the_null_version(self):
         store = self.start_s3_store(*FAST, volumes=2, replicas=2)
-        (key,) = self.fill(1)
+        [key] = self.fill(count=1)
 
         # Deleting versions while a volume is down leaves tombstones.
         store.volumes[0].stop()
-        for version in list(self.histories[key])[1:]:
+        _null, *later_versions = self.histories[key]
+        for version in later_versions:
             self.expect(self.s3.delete(key, versionId=version), 204)
             del self.histories[key][version]
         self.assert_histories()
         tombstones = [name for folder, _, names in os.walk(store.volumes[1].dir)
                       for name in names if "/tombstones/" in folder]
-        self.assertEqual(len(tombstones), 3)  # There is one for each deleted version.
+        self.assertEqual(len(tombstones), len(later_versions))
 
         # The null version survives the volume's return.
         store.volumes[0].start()
@@ -176,29 +218,37 @@ class RepairTest(JobTest, LateTest):
         self.wait_replicas(store)
         self.assert_histories()
 
+    def put_noncurrent_version_with_pending_md5(self, store, key):
+        """Uploads PARTS, whose concatenation is WHOLE, and overwrites them. Returns the older ID."""
+        response = self.put_in_parts(key, PARTS)
+        version = self.note(key, response, WHOLE)
+        self.assert_pending(store, key)
+        self.write(key, b"newer")
+        return version
+
     @needs_replicas("needs an MD5 that stays pending")
-    def test_a_version_with_a_pending_md5_becomes_noncurrent(self):
+    def test_a_pending_md5_is_completed_after_its_version_has_become_noncurrent(self):
         store = self.start_s3_store(volumes=2)
         self.set_versioning()
         # The MD5 of a multipart object is computed later. It stays pending while this upload is open.
         unfinished = self.postpone_md5s(store)
-        keys, versions = [self.bucket + "/asked", self.bucket + "/left"], []
-        for key in keys:
-            versions.append(self.note(key, self.put_in_parts(key, PARTS), WHOLE))
-            self.assert_pending(store, key)
-            self.write(key, b"newer")
+        read_key = self.bucket + "/asked"
+        read_version = self.put_noncurrent_version_with_pending_md5(store, read_key)
+        unread_key = self.bucket + "/left"
+        unread_version = self.put_noncurrent_version_with_pending_md5(store, unread_key)
 
         # A request for a noncurrent version gets its MD5.
-        response = store.request("GET", keys[0], query="versionId=" + versions[0], follow=False)
+        response = store.request("GET", read_key, query="versionId=" + read_version, follow=False)
         self.assertEqual(response.headers["content-md5"], MD5)
 
         # The other version's MD5 is completed in the background, on every replica.
         unfinished.close()
         store.wait_idle()
-        for path in files_by_version(store, keys[1])[versions[1]]:
-            volume = next(volume for volume in store.volumes if path.startswith(volume.dir + "/"))
-            response = fetch("HEAD", volume.url + path.removeprefix(volume.dir))
-            self.assertEqual(response.headers["etag"], '"%s"' % MD5)
+        paths = files_by_version(store, unread_key)[unread_version]
+        self.assertEqual(len(paths), store.replicas)
+        for path in paths:
+            response = fetch("HEAD", url_of(store, path))
+            self.assertEqual(response.headers["etag"], f'"{MD5}"')
         self.assert_histories()
 
 
@@ -213,7 +263,7 @@ class LeaderTest(JobTest, MastersTest):
         store.start_master()
         old = store.writer()
         self.use_new_bucket(old)
-        keys = self.fill(2)
+        live_key, deleted_key = self.fill(count=2)
 
         old.stop()
         leader = store.writer()
@@ -221,9 +271,9 @@ class LeaderTest(JobTest, MastersTest):
         self.s3 = endpoint_of(leader)
 
         # The new leader can add a version and remove a delete marker.
-        self.write(keys[0], b"from the new leader")
-        marker, _ = self.histories[keys[1]].popitem()
-        self.expect(self.s3.delete(keys[1], versionId=marker), 204)
+        self.write(live_key, b"from the new leader")
+        marker, _ = self.histories[deleted_key].popitem()
+        self.expect(self.s3.delete(deleted_key, versionId=marker), 204)
         self.assert_histories()
 
 
@@ -231,57 +281,76 @@ class MoveTest(JobTest, ShardsTest):
     LONG = 300  # With their metadata, this many versions do not fit in one batch.
 
     def keep_writing(self, key, stop):
-        """Adds, reads and deletes versions. A 503 means that nothing was done."""
-        oldest, data = next(iter(self.histories[key].items()))
+        """Adds, reads and deletes versions until `stop` is set. patiently() retries after a 503, which means
+        that nothing was done."""
+        oldest, oldest_data = next(iter(self.histories[key].items()))
         count = 0
         while not stop.wait(0.01):
             count += 1
-            value = None if count % 4 == 0 else b"%d" % count
-            response = self.patiently(
-                lambda value=value: self.s3.put(key, value) if value else self.s3.delete(key), 200, 204)
-            version = self.note(key, response, value)
-            self.assertEqual(self.patiently(lambda: self.s3.get(key, versionId=oldest), 200).body, data)
-            if count % 3:
+
+            # Every fourth new version is a delete marker.
+            if count % 4 == 0:
+                data = None
+                response = self.patiently(lambda: self.s3.delete(key), 204)
+            else:
+                data = b"%d" % count
+                response = self.patiently(lambda data=data: self.s3.put(key, data), 200)
+            version = self.note(key, response, data)
+
+            response = self.patiently(lambda: self.s3.get(key, versionId=oldest), 200)
+            self.assertEqual(response.body, oldest_data)
+
+            # Only every third new version remains.
+            if count % 3 != 0:
                 self.patiently(lambda version=version: self.s3.delete(key, versionId=version), 204)
                 del self.histories[key][version]
 
-    def test_a_shard_joins_and_leaves_while_clients_write(self):
+    def keys_in_index(self, store, master):
+        """Returns the keys of which this shard's own index has any version or sidecar."""
+        records = store.admin("/admin/keys?own&limit=10000", master)["records"]
+        return {record["key"].removeprefix(HISTORY_PREFIX).partition("%01")[0] for record in records}
+
+    def test_nothing_is_lost_if_a_shard_joins_and_leaves_while_clients_write(self):
         store = self.new_store(**with_endpoint(*FAST, volumes=1))
         self.use_new_bucket(store.master)
-        keys = self.fill(8)
-        moving = [key for key in keys if owner(key, [1, 2]) == 2]
-        self.assertTrue(1 < len(moving) < len(keys))
+        keys = self.fill(count=8)
+        moving = [key for key in keys if owner(key, names=[1, 2]) == 2]
+        staying = set(keys) - set(moving)
+        self.assertGreaterEqual(len(moving), 2)
+        self.assertTrue(staying)
 
         # One of the moving keys has a sidecar and a close neighbour, and another has a very long history.
-        self.tag(moving[0])
-        self.write(moving[0] + "!", b"sorts right after the history of another key")
+        tagged_key, long_key, *_ = moving
+        self.tag_null_version(tagged_key)
+        self.write(tagged_key + "!", b"sorts right after the history of another key")
         padding = {"x-amz-meta-padding": "x" * 1900}
-        with ThreadPoolExecutor(8) as pool:
-            responses = list(pool.map(lambda _: self.s3.put(moving[1], b"long", padding), range(self.LONG)))
-        for response in responses:
-            self.note(moving[1], self.ok(response), b"long")
+        with ThreadPoolExecutor(max_workers=8) as pool:
+            uploads = [pool.submit(self.s3.put, long_key, b"long", padding) for _ in range(self.LONG)]
+        for upload in uploads:
+            self.note(long_key, self.ok(upload.result()), b"long")
 
-        # Each shard has only its own keys after the join, and nothing is lost when the shard leaves again.
         stop = threading.Event()
-        with ThreadPoolExecutor(4) as pool:
-            writers = [pool.submit(self.keep_writing, key, stop) for key in {*moving[:2], *keys[:2]}]
+        busy_keys = {tagged_key, long_key, keys[0], keys[1]}
+        with ThreadPoolExecutor(max_workers=len(busy_keys)) as pool:
+            writers = [pool.submit(self.keep_writing, key, stop) for key in busy_keys]
             try:
-                shard = store.join([])
+                # After the join, each shard has only its own keys.
+                shard = store.join(options=[])
                 self.assertEqual(store.map(store.master)["number"], 2)  # The shard map has changed.
-                self.assert_tagged(moving[0])
-                for master, name in (store.master, 1), (shard, 2):
-                    records = store.admin("/admin/keys?own&limit=10000", master)["records"]
-                    names = {record["key"].removeprefix(HISTORY_PREFIX).partition("%01")[0]
-                             for record in records}
-                    self.assertEqual(names & set(keys), {key for key in keys if owner(key, [1, 2]) == name})
+                self.assert_tagged(tagged_key)
+                self.assertEqual(self.keys_in_index(store, store.master) & set(keys), staying)
+                self.assertEqual(self.keys_in_index(store, shard) & set(keys), set(moving))
+
                 store.remove(shard)
             finally:
                 stop.set()
             for writer in writers:
-                writer.result()
-        self.assertEqual(self.audit(store, store.master)["orphans"], 0)
+                writer.result()  # This raises the writer's failure, if it had one.
+
+        report = self.audit(store, store.master)
+        self.assertEqual(report["orphans"], 0)
         self.assert_histories()
-        self.assert_tagged(moving[0])
+        self.assert_tagged(tagged_key)
 
 
 if __name__ == "__main__":

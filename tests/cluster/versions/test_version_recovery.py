@@ -2,7 +2,8 @@
 
 Each test records what a client sees, loses an index, and compares the view after the recovery. `larder
 rebuild` recreates the index from the files. `larder restore` loads a backup, which self.repair() then brings
-up to date with `larder verify --repair`.
+up to date with `larder verify --repair`. lose_index() kills a master and deletes its index. A shard is a
+master that owns a share of the keys.
 """
 import base64
 import collections
@@ -25,6 +26,7 @@ NAMES = ["a", "a\x01fffffe", "a/b", "b", "c", "d", "n" * 1024]
 UNTIL = "2099-01-01T00:00:00Z"
 EMPTY_MD5 = "1B2M2Y8AsgTpgAmY7PhCfg=="  # The Content-MD5 of an empty body.
 FORMAT_OFFSET = 11  # A backup begins with a magic string of 8 bytes, and a big-endian format number of 4.
+FORMAT_WITH_VERSIONS = 2  # This format shows that the index has the mark that keeps older masters out.
 
 Row = collections.namedtuple("Row", "path version kind is_latest etag")
 
@@ -62,22 +64,33 @@ class VersionsTest(S3Test, BackupTest):
                                 entry.findtext("{*}ETag")))
         return rows
 
+    def read_version(self, row):
+        response = self.read_back(row.path, versionId=row.version)
+        tagging = self.read_back(row.path, tagging="", versionId=row.version)
+        return {"body": response.body,
+                "tags": texts(tagging, "TagSet/Tag/Value"),
+                "lock": {name: value for name, value in response.headers.items() if "lock" in name}}
+
     def client_view(self):
         """Returns all that a client can find out about the versions in the store."""
-        found = []
-        for bucket in ("/" + name for name in texts(self.read_back("/"), "Buckets/Bucket/Name")):
-            found.append(self.read_back(bucket, versioning="").body)
+        view = []
+        for name in texts(self.read_back("/"), "Buckets/Bucket/Name"):
+            bucket = "/" + name
+            versioning_setting = self.read_back(bucket, versioning="").body
+            view.append(versioning_setting)
+
             for row in self.versions(bucket):
-                found.append(row)
+                view.append(row)
                 if row.kind == "Version":
-                    answer = self.read_back(row.path, versionId=row.version)
-                    tags = self.read_back(row.path, tagging="", versionId=row.version)
-                    found.append((answer.body, texts(tags, "TagSet/Tag/Value"),
-                                  {name: value for name, value in answer.headers.items() if "lock" in name}))
-            found.append(texts(self.read_back(bucket, encoding_type="url"), "Contents/Key"))
-        return found
+                    view.append(self.read_version(row))
+
+            current_keys = texts(self.read_back(bucket, encoding_type="url"), "Contents/Key")
+            view.append(current_keys)
+        return view
 
     def change_randomly(self, rng, steps):
+        """Of the steps, 40% write, 15% delete a key, 10% switch versioning, 20% delete a version, and the
+        others tag a version."""
         for _ in range(steps):
             action = rng.random()
             path = self.bucket + "/" + rng.choice(NAMES)
@@ -88,31 +101,21 @@ class VersionsTest(S3Test, BackupTest):
             elif action < 0.65:
                 self.set_versioning(rng.choice(["Enabled", "Enabled", "Suspended"]))
             elif rows := self.versions(self.bucket):
-                path, version, kind, *_ = rng.choice(rows)
+                row = rng.choice(rows)
                 if action < 0.85:
-                    self.expect(self.s3.delete(path, versionId=version), 204)
-                elif kind == "Version":
-                    self.set_tag(path, rng.randrange(1000), versionId=version)
+                    self.expect(self.s3.delete(row.path, versionId=row.version), 204)
+                elif row.kind == "Version":
+                    self.set_tag(row.path, rng.randrange(1000), versionId=row.version)
 
-    def begin_history(self, store, seed):
-        """Writes objects from before versioning, and then a random history."""
+    def begin_history(self, store, *, seed):
+        """Writes objects from before versioning, and then a random history. Returns the random generator."""
         rng = random.Random(harness.seed(seed))
         for name in NAMES[1:]:
             self.write(self.bucket + "/" + name, b"before versioning")
-        self.expect(store.request("UNLINK", self.bucket + "/" + NAMES[-2]), 204)
+        self.expect(store.request("UNLINK", self.bucket + "/d"), 204)
         self.set_versioning("Enabled")
-        self.change_randomly(rng, 50)
+        self.change_randomly(rng, steps=50)
         return rng
-
-    def while_a_volume_is_down(self, store, change):
-        """Calls `change` while a volume is down, deletes the index, and returns the client's last view. The
-        master stays stopped, so that the volume still has the files of deleted versions."""
-        store.volumes[0].stop()
-        change()
-        expected = self.client_view()
-        self.lose_index(store)
-        store.volumes[0].start()
-        return expected
 
     def rebuild(self, store):
         return store.run_larder("rebuild", "--db", store.path("index"), "--replicas", "2",
@@ -120,22 +123,22 @@ class VersionsTest(S3Test, BackupTest):
 
 
 class OneIndexTest(VersionsTest):
-    def lock_versions(self):
-        """Writes two versions of /locked/k, and returns the ID of the first, whose retention is in its own
-        file. The second is self.on_hold, which hold() locks afterwards."""
-        self.ok(self.s3.put("/locked", None, {"x-amz-bucket-object-lock-enabled": "true"}))
-        version = self.write("/locked/k", b"", {
+    def write_two_versions_in_a_lock_bucket(self):
+        """Returns the IDs of two versions of /locked/k. The first has a retention in its own file, and the
+        second has no lock yet."""
+        self.ok(self.s3.put("/locked", fields={"x-amz-bucket-object-lock-enabled": "true"}))
+        retained = self.write("/locked/k", b"", {
             "x-amz-object-lock-mode": "COMPLIANCE", "x-amz-object-lock-retain-until-date": UNTIL,
             "Content-MD5": EMPTY_MD5})
-        self.on_hold = self.write("/locked/k", b"held")
-        return version
+        unlocked = self.write("/locked/k", b"held")
+        return retained, unlocked
 
-    def hold(self):
+    def put_legal_hold(self, version):
         self.put_document("/locked/k", "<LegalHold><Status>ON</Status></LegalHold>", legal_hold="",
-                          versionId=self.on_hold)
+                          versionId=version)
 
-    def check_recovered(self, store, expected, retained):
-        for version in retained, self.on_hold:  # This comes first, while the index has no metadata.
+    def check_recovered(self, store, expected, locked_versions):
+        for version in locked_versions:  # This comes first, while the index has no metadata.
             self.patiently(lambda version=version: self.s3.delete("/locked/k", versionId=version), 403)
         self.assertEqual(self.client_view(), expected)
         # `larder verify --deep` finds nothing, and changes nothing that a client sees.
@@ -148,32 +151,47 @@ class OneIndexTest(VersionsTest):
         response = self.ok(self.s3.post("/locked", f"<Delete>{objects}</Delete>".encode(), delete=""))
         self.assertCountEqual(texts(response, "Deleted/VersionId"), versions)
 
-    def test_rebuild(self):
+    def test_a_rebuild_recovers_what_clients_saw(self):
         store = self.start_s3_store(volumes=3, replicas=2)
-        rng = self.begin_history(store, 1)
-        retained = self.lock_versions()
-        self.hold()
-        many = [self.write("/locked/many", b"%d" % n) for n in range(12)]
+        rng = self.begin_history(store, seed=1)
+        retained, held = self.write_two_versions_in_a_lock_bucket()
+        self.put_legal_hold(held)
+        _oldest, *newer = [self.write("/locked/many", b"%d" % number) for number in range(12)]
 
-        def change():
-            self.change_randomly(rng, 40)
-            self.delete_many_versions(many[:0:-1])  # All but the oldest, starting with the newest.
-        expected = self.while_a_volume_is_down(store, change)
+        # A volume misses the last changes. It returns only after the master is gone, so it still has the
+        # files of the deleted versions.
+        store.volumes[0].stop()
+        self.change_randomly(rng, steps=40)
+        self.delete_many_versions(newer[::-1])
+        expected = self.client_view()
+        self.lose_index(store)
+        store.volumes[0].start()
+
         self.rebuild(store)
         store.start_master()
-        self.check_recovered(store, expected, retained)
 
-    def test_restore(self):
+        self.check_recovered(store, expected, locked_versions=[retained, held])
+
+    def test_a_restore_and_a_repair_recover_the_changes_since_the_backup(self):
         store = self.start_s3_store(volumes=3, replicas=2)
-        rng = self.begin_history(store, 2)
-        retained = self.lock_versions()
-        path, _ = self.backup(store)
-        self.hold()
-        self.change_randomly(rng, 30)
-        expected = self.while_a_volume_is_down(store, lambda: self.change_randomly(rng, 20))
-        self.start_restored(store, path)
+        rng = self.begin_history(store, seed=2)
+        retained, held = self.write_two_versions_in_a_lock_bucket()
+        backup, _ = self.backup(store)
+        self.put_legal_hold(held)
+        self.change_randomly(rng, steps=30)
+
+        # A volume misses the last changes. It returns only after the master is gone, so it still has the
+        # files of the deleted versions.
+        store.volumes[0].stop()
+        self.change_randomly(rng, steps=20)
+        expected = self.client_view()
+        self.lose_index(store)
+        store.volumes[0].start()
+
+        self.start_restored(store, backup)
         self.repair(store)
-        self.check_recovered(store, expected, retained)
+
+        self.check_recovered(store, expected, locked_versions=[retained, held])
 
     def test_commands_understand_versions(self):
         store = self.start_s3_store(volumes=2)
@@ -185,6 +203,8 @@ class OneIndexTest(VersionsTest):
         self.expect(self.s3.delete(path), 204)
         current = self.write(path, b"current")
         expected = self.client_view()
+
+        # `ls` lists the key only once.
         self.assertEqual(store.run_larder("ls").stdout.split(), [path])
 
         def file_of(version):
@@ -197,10 +217,13 @@ class OneIndexTest(VersionsTest):
         self.assertEqual({(found["key"], found["version"], found["problem"]) for found in report["findings"]},
                          {(path, current, "missing"), (path, old, "missing")})
         self.repair(store, "--deep", "--settle", "1ms")
-        self.assertTrue(self.verify(store)["ok"] and file_of(current) and file_of(old))
+        self.assertTrue(self.verify(store)["ok"])
+        self.assertTrue(os.path.exists(file_of(current)))
+        self.assertTrue(os.path.exists(file_of(old)))
 
         # After a rebalance, nothing is left to move.
-        store.run_larder("add-volume", store.new_volume().address)
+        third_volume = store.new_volume()
+        store.run_larder("add-volume", third_volume.address)
         store.run_larder("rebalance")
         self.assertEqual(store.run_larder("rebalance", "--dry-run").stdout, "")
         records = self.records(store)
@@ -211,18 +234,20 @@ class OneIndexTest(VersionsTest):
         for row in "live keys +1 ", "noncurrent +2 ", "delete markers +1 ", "internal keys +2 ":
             self.assertRegex(summary, row)
         store.start_master()
-        self.assertEqual(self.backup_format(store), 2)
-        self.assertEqual((self.records(store), self.client_view()), (records, expected))
+        self.assertEqual(self.backup_format(store), FORMAT_WITH_VERSIONS)
+        self.assertEqual(self.records(store), records)
+        self.assertEqual(self.client_view(), expected)
 
         # So does the restore of a backup from before versioning.
         self.lose_index(store)
         self.start_restored(store, backup)
         self.repair(store)
-        self.assertEqual((self.records(store), self.client_view()), (records, expected))
-        self.assertEqual(self.backup_format(store), 2)
+        self.assertEqual(self.records(store), records)
+        self.assertEqual(self.client_view(), expected)
+        self.assertEqual(self.backup_format(store), FORMAT_WITH_VERSIONS)
 
     def backup_format(self, store):
-        """Format 2 shows that the index has the mark that keeps older masters out."""
+        """Takes a backup, and returns the number of its format."""
         path, _ = self.backup(store, "marked")
         number = self.read(path)[FORMAT_OFFSET]
         os.remove(path)
@@ -232,12 +257,12 @@ class OneIndexTest(VersionsTest):
 class ShardTest(VersionsTest, ShardsTest):
     def test_one_shard_is_rebuilt_and_restored(self):
         store = self.new_store(**with_endpoint(volumes=1))
-        second = store.join([])
+        second = store.join(options=[])
         self.use_new_bucket(store.master)
-        db = second.argv[second.argv.index("--db") + 1]
-        rng = self.begin_history(store, 3)
+        db = second.option("--db")
+        rng = self.begin_history(store, seed=3)
         backup, _ = self.backup(store)
-        self.change_randomly(rng, 30)
+        self.change_randomly(rng, steps=30)
         expected = self.client_view()
 
         # The second shard's index is rebuilt.

@@ -3,6 +3,9 @@
 The null version is the one that is written without versioning, or while it is suspended. The index keeps an
 older version under a "version key", which is /admin/s3/h, the object's key, \\x01, and the complement of the
 version's number in hexadecimal. A shard is a master that owns a share of the keys.
+
+Each test has the S3 client self.s3 and its own self.bucket. A model maps each name in the bucket to the list
+of its versions, newest first.
 """
 import collections
 import json
@@ -20,7 +23,17 @@ from waiting import wait_for
 # The keys with \x01 have version keys that sort among those of "a".
 NAMES = ["a", "a\x01", "a\x01b", "a\x01z/x", "a b", "a/", "a/b", "a/b/c", "a0", "b/1", "b/2", "c%", "ü"]
 
-Row = collections.namedtuple("Row", "name version is_marker is_latest")
+Row = collections.namedtuple("Row", "name version is_marker is_latest")  # An entry of a listing.
+Version = collections.namedtuple("Version", "id body")  # A delete marker's body is None.
+
+LISTINGS = {
+    "everything": {"prefix": "", "delimiter": ""},
+    "the top folder": {"prefix": "", "delimiter": "/"},
+    "a prefix that is also a key": {"prefix": "a", "delimiter": "/"},
+    "a subfolder": {"prefix": "a/", "delimiter": "/"},
+    "a prefix that looks like a version key": {"prefix": "a\x01", "delimiter": ""},
+    "a letter as the delimiter": {"prefix": "", "delimiter": "b"},
+}
 
 
 def row_of(entry):
@@ -33,8 +46,24 @@ def listing_order(name):
     return name + "\x01g"
 
 
+def expected_listing(model, prefix, delimiter):
+    """Returns the rows and the folders that a listing of versions must have."""
+    rows = []
+    folders = set()
+    for name in sorted(model, key=listing_order):
+        if not name.startswith(prefix):
+            continue
+        for position, version in enumerate(model[name]):
+            if delimiter and delimiter in name.removeprefix(prefix):
+                folder_end = name.index(delimiter, len(prefix)) + 1
+                folders.add(name[:folder_end])
+            else:
+                rows.append(Row(name, version.id, is_marker=version.body is None, is_latest=position == 0))
+    return rows, sorted(folders)
+
+
 class VersionTest(S3Test, ShardsTest):
-    def versioning(self, status="Enabled"):
+    def set_versioning(self, status="Enabled"):
         body = "<VersioningConfiguration><Status>%s</Status></VersioningConfiguration>" % status
         # A master that has just started refuses this until it knows the releases of the other servers.
         self.patiently(lambda: self.s3.put(self.bucket, body.encode(), versioning=""), 200)
@@ -57,81 +86,92 @@ class VersionTest(S3Test, ShardsTest):
             query["key-marker"] = unquote(text(page, "NextKeyMarker"))
             query["version-id-marker"] = text(page, "NextVersionIdMarker") or ""
 
+    def add_version(self, model, name, body):
+        """Writes a version, or a delete marker if `body` is None, and records it in the model."""
+        key = f"{self.bucket}/{name}"
+        if body is None:
+            version_id = self.expect(self.s3.delete(key), 204).headers["x-amz-version-id"]
+        else:
+            version_id = self.put(key, body)
+
+        # A new null version replaces the old one.
+        older = [version for version in model[name] if version.id != version_id]
+        model[name] = [Version(version_id, body), *older]
+
     def change_at_random(self, seed):
-        """Returns each name's versions, newest first, as (ID, body). A marker's body is None."""
+        """Makes random changes in each state of versioning, and returns the model."""
         rng = random.Random(seed)
         model = {name: [] for name in NAMES}
-        for status in (None, "Enabled", "Suspended", "Enabled"):
-            if status:
-                self.versioning(status)
-            for n in range(30 if status else 6):
+
+        # Before versioning, there are only PUTs.
+        for step in range(6):
+            self.add_version(model, rng.choice(NAMES), b"%d" % step)
+
+        for status in ("Enabled", "Suspended", "Enabled"):
+            self.set_versioning(status)
+            for step in range(30):
                 name = rng.choice(NAMES)
-                dice = rng.random() if status else 0  # Before versioning, there are only PUTs.
-                key, versions = self.bucket + "/" + name, model[name]
-                if dice > 0.85 and versions:
-                    version, _ = versions.pop(rng.randrange(len(versions)))
-                    self.expect(self.s3.delete(key, versionId=version), 204)
-                    continue
-
-                if dice > 0.6:
-                    body = None
-                    version = self.expect(self.s3.delete(key), 204).headers["x-amz-version-id"]
+                dice = rng.random()
+                if dice > 0.85 and model[name]:
+                    version = model[name].pop(rng.randrange(len(model[name])))
+                    self.expect(self.s3.delete(f"{self.bucket}/{name}", versionId=version.id), 204)
+                elif dice > 0.6:
+                    self.add_version(model, name, body=None)
                 else:
-                    body = b"%d" % n
-                    version = self.put(key, body)
-
-                # A new null version replaces the old one.
-                model[name] = [(version, body), *(old for old in versions if old[0] != version)]
+                    self.add_version(model, name, b"%d" % step)
         return model
 
-    def check_version_listings(self, model):
-        rows = [Row(name, version, is_marker=body is None, is_latest=i == 0)
-                for name in sorted(model, key=listing_order) for i, (version, body) in enumerate(model[name])]
-        for prefix, delimiter in (("", ""), ("", "/"), ("a", "/"), ("a/", "/"), ("a\x01", ""), ("", "b")):
-            expected_rows = []
-            expected_folders = set()
-            for row in rows:
-                if not row.name.startswith(prefix):
-                    continue
-                folder_length = row.name.find(delimiter, len(prefix)) + 1 if delimiter else 0
-                if folder_length:
-                    expected_folders.add(row.name[:folder_length])
-                else:
-                    expected_rows.append(row)
+    def check_version_listing(self, model, page_size, prefix, delimiter):
+        expected_rows, expected_folders = expected_listing(model, prefix, delimiter)
 
-            for size in (1, 3, 1000):
-                pages = list(self.pages(size, prefix=prefix, delimiter=delimiter))
-                listed = [row for page, _ in pages for row in page]
-                # The order of keys that continue another key with \x01 is not specified.
-                self.assertEqual(sorted(listed, key=lambda row: listing_order(row.name)), expected_rows)
-                plain = [row.name for row in listed if "\x01" not in row.name]
-                self.assertEqual(plain, sorted(plain))
-                self.assertEqual([name for _, folders in pages for name in folders], sorted(expected_folders))
+        rows = []
+        folders = []
+        for page_rows, page_folders in self.pages(page_size, prefix=prefix, delimiter=delimiter):
+            rows += page_rows
+            folders += page_folders
+
+        # The order of keys that continue another key with \x01 is not specified.
+        self.assertEqual(sorted(rows, key=lambda row: listing_order(row.name)), expected_rows)
+        ordinary_names = [row.name for row in rows if "\x01" not in row.name]
+        self.assertEqual(ordinary_names, sorted(ordinary_names))
+        self.assertEqual(folders, expected_folders)
+
+    def check_read(self, response, version, marker_status):
+        if version.body is None:
+            self.expect(response, marker_status)
+        else:
+            self.assertEqual(self.ok(response).body, version.body)
+        self.assertEqual(response.headers["x-amz-version-id"], version.id)
 
     def assert_matches_model(self, model):
-        self.check_version_listings(model)
+        for case, query in LISTINGS.items():
+            for page_size in (1, 3, 1000):
+                with self.subTest(case, page_size=page_size):
+                    self.check_version_listing(model, page_size, **query)
 
-        current = texts(self.ok(self.s3.get(self.bucket, **{"encoding-type": "url"})), "Contents/Key")
-        self.assertEqual([unquote(name) for name in current],
-                         sorted(name for name, versions in model.items() if versions and versions[0][1]))
+        # The ordinary listing leaves out the keys whose newest version is a delete marker.
+        newest = {name: versions[0] for name, versions in model.items() if versions}
+        listing = self.ok(self.s3.get(self.bucket, encoding_type="url"))
+        self.assertEqual([unquote(name) for name in texts(listing, "Contents/Key")],
+                         sorted(name for name, version in newest.items() if version.body is not None))
 
         # Each version can be read by its ID, and the newest also without it.
         for name, versions in model.items():
-            for i, (version, body) in enumerate(versions):
-                for query in [{"versionId": version}] + [{}] * (i == 0):
-                    response = self.s3.get(self.bucket + "/" + name, **query)
-                    # A delete marker gets 405 if it is asked for by its ID, and otherwise 404.
-                    self.expect(response, 200 if body else 405 if query else 404)
-                    self.assertEqual(response.headers["x-amz-version-id"], version)
-                    self.assertEqual(body and response.body, body)
+            for version in versions:
+                response = self.s3.get(f"{self.bucket}/{name}", versionId=version.id)
+                self.check_read(response, version, marker_status=405)
+        for name, version in newest.items():
+            response = self.s3.get(f"{self.bucket}/{name}")
+            self.check_read(response, version, marker_status=404)
 
     def empty_while_listing(self):
         """Deletes each page with DeleteObjects before it asks for the next."""
-        for rows, _ in self.pages(7):
+        for rows, _ in self.pages(size=7):
             self.assert_s3_error(self.s3.delete(self.bucket), 409, "BucketNotEmpty")
             plain = [row for row in rows if "\x01" not in row.name]  # XML cannot hold that character.
-            for name, version, _, _ in set(rows) - set(plain):
-                self.expect(self.s3.delete(self.bucket + "/" + name, versionId=version), 204)
+            for row in set(rows) - set(plain):
+                self.expect(self.s3.delete(f"{self.bucket}/{row.name}", versionId=row.version), 204)
+
             objects = "".join(f"<Object><Key>{row.name}</Key><VersionId>{row.version}</VersionId></Object>"
                               for row in plain)
             response = self.ok(self.s3.post(self.bucket, ("<Delete>%s</Delete>" % objects).encode(),
@@ -143,40 +183,61 @@ class VersionTest(S3Test, ShardsTest):
 
 
 class OneMaster(VersionTest):
-    SHARED = True
+    SHARED = True  # These tests share the store self.cluster.
 
-    def test_random_histories(self):
-        self.assert_matches_model(self.change_at_random(1))
+    def test_listings_and_reads_of_random_histories_match_the_model(self):
+        model = self.change_at_random(seed=1)
+
+        self.assert_matches_model(model)
         self.empty_while_listing()
 
-    def test_invalid_requests(self):
-        self.versioning()
+    def test_a_listing_refuses_invalid_markers(self):
+        self.set_versioning()
         version = self.put(self.bucket + "/k", b"v")
-        # A version marker needs a key marker, and "x" is not a valid version ID.
-        for markers in ({"version-id-marker": version}, {"key-marker": "k", "version-id-marker": "x"}):
-            self.assert_s3_error(self.s3.get(self.bucket, versions="", **markers), 400, "InvalidArgument")
-        self.assert_s3_error(self.s3.put(self.bucket + "/k", b"w", versionId=version), 400, "InvalidArgument")
-        self.assertEqual(list(self.pages(0)), [([], [])])  # max-keys=0 gives one empty page.
+
+        without_key_marker = self.s3.get(self.bucket, versions="", version_id_marker=version)
+        self.assert_s3_error(without_key_marker, 400, "InvalidArgument")
+
+        invalid_id = self.s3.get(self.bucket, versions="", key_marker="k", version_id_marker="x")
+        self.assert_s3_error(invalid_id, 400, "InvalidArgument")
+
+    def test_a_put_refuses_a_version_id(self):
+        self.set_versioning()
+        version = self.put(self.bucket + "/k", b"v")
+
+        response = self.s3.put(self.bucket + "/k", b"w", versionId=version)
+
+        self.assert_s3_error(response, 400, "InvalidArgument")
+
+    def test_a_listing_of_zero_keys_has_one_empty_page(self):
+        self.set_versioning()
+        self.put(self.bucket + "/k", b"v")
+
+        [(rows, folders)] = self.pages(size=0)
+
+        self.assertEqual(rows, [])
+        self.assertEqual(folders, [])
 
     def test_a_bucket_with_only_history_exists(self):
-        self.versioning()
+        self.set_versioning()
         self.expect(self.s3.delete(self.bucket + "/k"), 204)
         # This deletes the internal key that marks the bucket, so only the delete marker is left.
         self.ok(self.cluster.request("DELETE", "/admin/stored/admin/s3/b" + self.bucket))
         self.ok(self.s3.head(self.bucket))
         self.assert_s3_error(self.s3.delete(self.bucket), 409, "BucketNotEmpty")
 
-    def test_native_api(self):
+    def test_the_native_api_writes_lists_copies_and_deletes_versions(self):
         store = self.cluster
         key = self.bucket + "/a key"
-        self.versioning()
+        self.set_versioning()
 
         # Writes and reads name their version, and a read can choose one.
         one = self.expect(store.put(key, b"one"), 201).headers["larder-version"]
         two = self.put(key, b"second")
         self.assertEqual(store.request("GET", key, follow=False).headers["larder-version"], two)
         old = self.ok(store.request("GET", key, query="versionId=" + one))
-        self.assertEqual((old.body, old.headers["larder-version"]), (b"one", one))
+        self.assertEqual(old.body, b"one")
+        self.assertEqual(old.headers["larder-version"], one)
 
         # A delete adds a marker.
         deleted = self.expect(store.delete(key), 204).headers
@@ -186,57 +247,72 @@ class OneMaster(VersionTest):
         self.assertEqual(missing.headers["larder-delete-marker"], "true")
 
         # The listing has all three, one on each page.
-        listed, start = [], ""
+        listed = []
+        start = ""
         for _ in range(3):
             response = self.ok(store.request("GET", self.bucket, query="list&versions&limit=1" + start))
             page = json.loads(response.body)
-            listed += [(entry["key"], entry["version"], entry["latest"], entry["marker"], entry["size"])
-                       for entry in page["versions"]]
+            [entry] = page["versions"]
+            listed.append({name: entry[name] for name in ("key", "version", "latest", "marker", "size")})
             start = "&start=" + page["next"]
         self.assertEqual(page["next"], "")
-        self.assertEqual(listed, [(quote(key), marker, True, True, 0), (quote(key), two, False, False, 6),
-                                  (quote(key), one, False, False, 3)])
+        self.assertEqual(listed, [
+            {"key": quote(key), "version": marker, "latest": True, "marker": True, "size": 0},
+            {"key": quote(key), "version": two, "latest": False, "marker": False, "size": len(b"second")},
+            {"key": quote(key), "version": one, "latest": False, "marker": False, "size": len(b"one")}])
 
-        # An old version can be copied, and a version or a marker can be deleted.
+        # An old version can be copied.
         copy = self.expect(store.request("PUT", key, query="from=%s&versionId=%s" % (quote(key), one)), 201)
         self.assertEqual(store.get(key).body, b"one")
-        for status in (204, 404):
-            self.expect(store.request("DELETE", key, query="versionId=" + copy.headers["larder-version"]),
-                        status)
+
+        # A version can be deleted once, and so can a marker. That makes the second version current again.
+        copy_id = copy.headers["larder-version"]
+        self.expect(store.request("DELETE", key, query="versionId=" + copy_id), 204)
+        self.expect(store.request("DELETE", key, query="versionId=" + copy_id), 404)
         self.expect(store.request("DELETE", key, query="versionId=" + marker), 204)
 
         # Other requests refuse a version ID.
-        for method, query in (("PUT", ""), ("UNLINK", ""), ("DELETE", "unlink&"), ("GET", "record&")):
-            body = b"v" if method == "PUT" else None
-            self.expect(store.request(method, key, body, query=query + "versionId=" + one), 400)
+        self.expect(store.request("PUT", key, b"v", query="versionId=" + one), 400)
+        self.expect(store.request("UNLINK", key, query="versionId=" + one), 400)
+        self.expect(store.request("DELETE", key, query="unlink&versionId=" + one), 400)
+        self.expect(store.request("GET", key, query="record&versionId=" + one), 400)
 
         # /admin/stored is the route by which shards reach each other's keys. It must not be a way around the
         # rules for versions.
-        version_key = "/admin/s3/h%s\x01%016xv" % (key, 2 ** 64 - 1 - int(one[:-1]))
+        complement = 2 ** 64 - 1 - int(one.removesuffix("v"))
+        version_key = f"/admin/s3/h{key}\x01{complement:016x}v"
         self.expect(store.request("DELETE", "/admin/stored" + version_key), 400)
         self.assertEqual(store.get(key).body, b"second")
 
 
 class SeveralMasters(VersionTest):
     def test_shards(self):
+        """The histories are written to two shards, and are read after a third has joined."""
         store = self.new_store(Shards, **with_endpoint(volumes=1))
-        store.join([])
+        store.join(options=[])
         self.use_new_bucket(store.master)
-        model = self.change_at_random(2)
-        store.join([])
+        model = self.change_at_random(seed=2)
+
+        store.join(options=[])
+
         self.assert_matches_model(model)
 
         # The oldest version of each key can be copied, whichever shard has it.
+        target = self.bucket + "/copy"
         for name, versions in model.items():
-            for version, body in [entry for entry in versions if entry[1]][-1:]:
-                source = "%s/%s?versionId=%s" % (self.bucket, quote(name), version)
-                copy = self.ok(self.s3.put(self.bucket + "/copy", b"", x_amz_copy_source=source))
-                self.assertEqual(copy.headers["x-amz-copy-source-version-id"], version)
-                self.assert_object(self.bucket + "/copy", body, {"x-amz-version-id": copy.headers["x-amz-version-id"]})
+            with_content = [version for version in versions if version.body is not None]
+            if not with_content:
+                continue
+            oldest = with_content[-1]
+            source = f"{self.bucket}/{quote(name)}?versionId={oldest.id}"
+            copy = self.ok(self.s3.put(target, b"", x_amz_copy_source=source))
+            self.assertEqual(copy.headers["x-amz-copy-source-version-id"], oldest.id)
+            self.assert_object(target, oldest.body, {"x-amz-version-id": copy.headers["x-amz-version-id"]})
+
         self.empty_while_listing()
 
     @unittest.skipUnless(have_etcd(), "needs etcd 3.4 or later")
-    def test_a_follower(self):
+    def test_a_follower_of_another_shard_writes_and_lists_versions(self):
         store = self.new_store(Groups, masters=2, etcds=1, volumes=1, subvolumes=1)
         # A second shard of two masters joins. The client uses the one that is not its leader.
         follower = next(master for master in store.join_group() if not store.report(master)["writes"])
@@ -245,9 +321,12 @@ class SeveralMasters(VersionTest):
         follower.start()
         wait_for("the follower serves", lambda: endpoint_of(follower).put("/ready").status == 200)
         self.use_new_bucket(follower)
-        self.versioning()
+        self.set_versioning()
         version = self.put(self.bucket + "/k", b"v")
         deleted = self.expect(self.s3.delete(self.bucket + "/k"), 204).headers
+
         self.assertEqual(deleted["x-amz-delete-marker"], "true")
-        self.assertEqual(list(self.pages(9)), [
-            ([("k", deleted["x-amz-version-id"], True, True), ("k", version, False, False)], [])])
+        [(rows, folders)] = self.pages(size=9)
+        self.assertEqual(rows, [Row("k", deleted["x-amz-version-id"], is_marker=True, is_latest=True),
+                                Row("k", version, is_marker=False, is_latest=False)])
+        self.assertEqual(folders, [])
