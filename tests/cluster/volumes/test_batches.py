@@ -2,9 +2,12 @@
 
 A batch is a POST to /admin/batch whose body has one frame for each HTTP request. It may have 64 frames of at
 most 32 KiB each, and 256 KiB in total. request() builds a request, frames() builds the body, and
-batches.send() returns the responses in order. together() runs an operation with many clients at once.
+batches.send() returns the responses in order. together() runs an operation with many clients at once. Objects
+puts, gets and deletes small objects through a master, and its cycle() does all three with many clients.
 """
+import collections
 import os
+import pathlib
 import shutil
 import unittest
 
@@ -15,121 +18,182 @@ from block_devices import Disk, need_disks
 from harness import ClusterTest, Raw, fetch, free_port, md5, nginx_server
 from waiting import wait_for
 
+MAX_FRAMES = 64
+MAX_FRAME_SIZE = 32 * 1024
+MAX_BATCH_SIZE = 256 * 1024
+NO_RESPONSE = None  # This is the status of a request for which the batch has no response.
+LARGE = os.urandom(16384)  # This is too large for the path that copies a file into the response.
+
+Case = collections.namedtuple("Case", "sent status")
+Read = collections.namedtuple("Read", "path headers status")
+
 
 def statuses(responses):
-    return [response and response.status for response in responses]
+    return [response.status if response else NO_RESPONSE for response in responses]
+
+
+def post_batch(volume, body):
+    return fetch("POST", volume.url + "/admin/batch", body)
 
 
 class VolumeTest(ClusterTest):
-    def new_volume(self, *options, start=True):
-        self.store = self.new_cluster(volumes=0, replicas=1, start=False)
-        return self.store.new_volume(options=options, start=start)
+    def lone_volume(self, *options, start=True):
+        """Returns a cluster without a running master, and its only volume server."""
+        store = self.new_cluster(volumes=0, replicas=1, start=False)
+        return store, store.new_volume(options=options, start=start)
+
+    def assert_reads_equal_single_requests(self, volume, reads):
+        batched = batches.send(volume, [request("GET", read.path, headers=read.headers)
+                                        for read in reads.values()])
+
+        for (name, read), response in zip(reads.items(), batched, strict=True):
+            self.assertEqual(response.status, read.status, name)
+            alone = fetch("GET", volume.url + read.path, headers=read.headers)
+            for omitted_in_batches in ("server", "date", "larder-request-id"):
+                del alone.headers[omitted_in_batches]
+            self.assertEqual(response.headers, alone.headers, name)
+            self.assertEqual(response.body, alone.body, name)
 
     def test_requests_behave_as_they_do_alone(self):
-        volume = self.new_volume()
-        large = os.urandom(16384)  # This is too large for the path that copies a file into the response.
+        store, volume = self.lone_volume()
+
+        # Each upload gets its own MD5 back.
         headers = {"Content-Type": "text/odd", "Cache-Control": "max-age=7", "Content-MD5": md5(b"one")}
         stored = batches.send(volume, [request("PUT", "/a/1", b"one", headers),
-                                       request("PUT", "/a/2", large), request("PUT", "/a/3", b"")])
-        self.assertEqual([(response.status, response.headers["content-md5"]) for response in stored],
-                         [(201, md5(b"one")), (201, md5(large)), (201, md5(b""))])
+                                       request("PUT", "/a/2", LARGE),
+                                       request("PUT", "/a/3", b"")])
+        self.assertEqual(statuses(stored), [201, 201, 201])
+        self.assertEqual([response.headers["content-md5"] for response in stored],
+                         [md5(b"one"), md5(LARGE), md5(b"")])
 
-        # Reads in a batch get the same headers and bodies as single requests.
-        reads = [("/a/1", {}), ("/a/2", {}), ("/a/3", {}), ("/a/2", {"Range": "bytes=5-9999"}),
-                 ("/a/1", {"If-None-Match": f'"{md5(b"one")}"'}), ("/a/4", {})]
-        for _ in range(2):  # The second time, the server has restarted and must verify the files.
-            batched = batches.send(volume, [request("GET", path, None, extra) for path, extra in reads])
-            self.assertEqual(statuses(batched), [200, 200, 200, 206, 304, 404])
-            for response, (path, extra) in zip(batched, reads):
-                alone = fetch("GET", volume.url + path, None, extra)
-                del alone.headers["server"], alone.headers["date"], alone.headers["larder-request-id"]
-                self.assertEqual((response.headers, response.body), (alone.headers, alone.body))
-            volume.stop()
-            volume.start()
+        reads = {
+            "a small file": Read("/a/1", headers={}, status=200),
+            "a large file": Read("/a/2", headers={}, status=200),
+            "an empty file": Read("/a/3", headers={}, status=200),
+            "a range": Read("/a/2", headers={"Range": "bytes=5-9999"}, status=206),
+            "an unmodified file": Read("/a/1", headers={"If-None-Match": f'"{md5(b"one")}"'}, status=304),
+            "a missing file": Read("/a/4", headers={}, status=404),
+        }
+        self.assert_reads_equal_single_requests(volume, reads)
 
-        # Deletes in a batch remove only their own files.
-        deleted = batches.send(volume, [request("DELETE", f"/a/{number}") for number in (1, 2, 4)])
-        self.assertEqual(statuses(deleted), [204, 204, 404])
-        self.assertEqual(self.store.files(volume), ["a/3"])
-
-    def test_a_head_has_a_length_but_no_body(self):
-        volume = self.new_volume()
-        self.expect(fetch("PUT", volume.url + "/a", bytes(40000)), 201)
-        found, absent = batches.send(volume, [request("HEAD", "/a"), request("HEAD", "/b")])
-        self.assertEqual((found.status, found.headers["content-length"], found.headers["content-md5"]),
-                         (200, "40000", md5(bytes(40000))))
-        self.assertEqual((found.body, absent.status, absent.body), (b"", 404, b""))
-
-    def test_a_bad_request_fails_alone(self):
-        volume = self.new_volume("--max-value", "2M")
-        for name, size in ("medium", 40000), ("large", 2000000):
-            self.expect(fetch("PUT", f"{volume.url}/{name}", bytes(size)), 201)
+        # After a restart, the server must verify the files first.
         volume.stop()
         volume.start()
+        self.assert_reads_equal_single_requests(volume, reads)
 
-        # A status of None means that the batch has no response for the request.
-        cases = [(request("PUT", "/bad", b"x", {"Content-MD5": md5(b"y")}), 422),  # a wrong MD5
-                 (request("PUT", "/../bad", b"x"), 400),  # a path outside the volume
-                 (request("PUT", "/bad", b"cut off")[:-1], 400),
-                 (request("PUT", "/bad", None, {"Content-Length": 3000000}), 413),  # above --max-value
-                 (request("PUT", "/bad", b"x", {"Larder-Identity": "0" * 32}), 503),  # for another volume
-                 # A batch may only read, upload or delete single objects.
-                 (request("PUT", "/bad", None, {"Larder-Copy-From": f"{md5(b'')} {volume.url}/a"}), 400),
-                 (request("POST", "/admin/batch", frames([request("PUT", "/bad", b"x")])), 400),
-                 (request("GET", "/admin/health"), 400),
-                 (request("GET", "/"), 400),
-                 (request("UNLINK", "/medium"), 400),
-                 # These two responses do not fit in a frame.
-                 (request("GET", "/medium"), None),
-                 (request("GET", "/large"), None),
-                 # Only the first request in a frame counts.
-                 (request("GET", "/absent") + request("PUT", "/bad", b"x"), 404),
-                 (b"not HTTP\r\n\r\n", 400),
-                 (b"GET /unfinished", None),
-                 (b"", None)]
+        # Deletes in a batch remove only their own files, also as the first requests after a start.
+        volume.stop()
+        volume.start()
+        deleted = batches.send(volume, [request("DELETE", path) for path in ("/a/1", "/a/2", "/a/4")])
+        self.assertEqual(statuses(deleted), [204, 204, 404])
+        self.assertEqual(store.files(volume), ["a/3"])
 
-        # Each bad request is followed by a good one, and only the good ones store a file.
-        requests = []
-        for number, (bad, _) in enumerate(cases):
-            requests += [bad, request("PUT", f"/good{number}", b"good")]
-        found = statuses(batches.send(volume, requests))
-        self.assertEqual(found[::2], [status for _, status in cases])
-        self.assertEqual(found[1::2], [201] * len(cases))
-        self.assertEqual(set(self.store.files(volume)),
-                         {"medium", "large", *(f"good{number}" for number in range(len(cases)))})
+    def test_a_head_has_a_length_but_no_body(self):
+        _, volume = self.lone_volume()
+        content = bytes(40000)  # A frame could not hold this.
+        self.expect(fetch("PUT", volume.url + "/a", content), 201)
+
+        found, absent = batches.send(volume, [request("HEAD", "/a"), request("HEAD", "/b")])
+
+        self.expect(found, 200)
+        self.assertEqual(found.headers["content-length"], str(len(content)))
+        self.assertEqual(found.headers["content-md5"], md5(content))
+        self.assertEqual(found.body, b"")
+        self.expect(absent, 404)
+        self.assertEqual(absent.body, b"")
+
+    def test_a_bad_request_fails_alone(self):
+        store, volume = self.lone_volume("--max-value", "2M")
+        self.expect(fetch("PUT", volume.url + "/medium", bytes(40000)), 201)
+        self.expect(fetch("PUT", volume.url + "/large", bytes(2000000)), 201)
+        volume.stop()  # After a restart, the server must verify these files before it serves them.
+        volume.start()
+
+        bad_put = request("PUT", "/bad", b"x")
+        copy_header = {"Larder-Copy-From": f"{md5(b'')} {volume.url}/a"}
+        cases = {
+            "a wrong MD5": Case(request("PUT", "/bad", b"x", {"Content-MD5": md5(b"y")}), 422),
+            "a path outside the volume": Case(request("PUT", "/../bad", b"x"), 400),
+            "a body without its last byte": Case(request("PUT", "/bad", b"cut off")[:-1], 400),
+            "above --max-value": Case(request("PUT", "/bad", headers={"Content-Length": 3000000}), 413),
+            "for another volume": Case(request("PUT", "/bad", b"x", {"Larder-Identity": "0" * 32}), 503),
+            # A batch may only read, upload or delete single objects.
+            "a copy": Case(request("PUT", "/bad", headers=copy_header), 400),
+            "a nested batch": Case(request("POST", "/admin/batch", frames([bad_put])), 400),
+            "an admin page": Case(request("GET", "/admin/health"), 400),
+            "a listing": Case(request("GET", "/"), 400),
+            "another method": Case(request("UNLINK", "/medium"), 400),
+            "a response slightly larger than a frame": Case(request("GET", "/medium"), NO_RESPONSE),
+            "a response much larger than a frame": Case(request("GET", "/large"), NO_RESPONSE),
+            "only a frame's first request counts": Case(request("GET", "/absent") + bad_put, 404),
+            "not HTTP": Case(b"not HTTP\r\n\r\n", 400),
+            "an unfinished request line": Case(b"GET /unfinished", NO_RESPONSE),
+            "an empty frame": Case(b"", NO_RESPONSE),
+        }
+
+        # Each bad request is followed by a good one.
+        requests = {}
+        expected = {}
+        good_files = []
+        for number, (name, case) in enumerate(cases.items()):
+            requests[name] = case.sent
+            expected[name] = case.status
+            requests["the PUT after " + name] = request("PUT", f"/good{number}", b"good")
+            expected["the PUT after " + name] = 201
+            good_files.append(f"good{number}")
+
+        responses = batches.send(volume, list(requests.values()))
+
+        self.assertEqual(dict(zip(requests, statuses(responses), strict=True)), expected)
+        self.assertCountEqual(store.files(volume), ["medium", "large", *good_files])
 
     def test_a_malformed_batch_changes_nothing(self):
-        volume = self.new_volume()
+        store, volume = self.lone_volume()
         put = request("PUT", "/a", b"x")
-        malformed = [(b"", 400),
-                     (frames([put])[:-1], 400),  # a truncated frame
-                     (frames([put]) + b"junk", 400),
-                     (frames([put] * 65), 400),  # too many requests
-                     (frames([put, bytes(32769)]), 400),  # a request that is too large
-                     (frames([put] + [bytes(32768)] * 8), 413)]  # a batch that is too large
-        for body, status in malformed:
-            self.expect(fetch("POST", volume.url + "/admin/batch", body), status)
+        full_frames = [bytes(MAX_FRAME_SIZE)] * (MAX_BATCH_SIZE // MAX_FRAME_SIZE)
+        cases = {
+            "an empty body": Case(b"", 400),
+            "a truncated frame": Case(frames([put])[:-1], 400),
+            "junk after a frame": Case(frames([put]) + b"junk", 400),
+            "too many requests": Case(frames([put] * (MAX_FRAMES + 1)), 400),
+            "a request that is too large": Case(frames([put, bytes(MAX_FRAME_SIZE + 1)]), 400),
+            "a batch that is too large": Case(frames([put, *full_frames]), 413),
+        }
+
+        for name, case in cases.items():
+            with self.subTest(name):
+                self.expect(post_batch(volume, case.sent), case.status)
+
+        self.assertEqual(store.files(volume), [])
+
+    def test_a_batch_must_be_a_post_with_a_length(self):
+        store, volume = self.lone_volume()
 
         with Raw(volume.port) as connection:
-            connection.send(request("POST", "/admin/batch", None, {"Transfer-Encoding": "chunked"}))
+            connection.send(request("POST", "/admin/batch", headers={"Transfer-Encoding": "chunked"}))
             self.expect(connection.answer(), 411)
 
-        self.assertEqual(self.expect(fetch("GET", volume.url + "/admin/batch"), 405).headers["allow"], "POST")
-        self.assertEqual(self.store.files(volume), [])
+        refusal = self.expect(fetch("GET", volume.url + "/admin/batch"), 405)
+        self.assertEqual(refusal.headers["allow"], "POST")
+        self.assertEqual(store.files(volume), [])
 
-    def test_every_request_needs_its_own_signature(self):
+    def test_the_batch_and_every_request_need_their_own_signatures(self):
         """A captured batch must not let anybody write to another path."""
         secret = Secret()
-        volume = self.new_volume(*secret.options)
+        store, volume = self.lone_volume(*secret.options)
         signed = request("PUT", "/a", b"x", secret.sign("PUT", "volume", "/a", {}))
-        self.expect(fetch("POST", volume.url + "/admin/batch", frames([signed])), 403)
-        self.assertEqual(self.store.files(volume), [])
+        signed_for_another_path = signed.replace(b"/a", b"/b", 1)
+        unsigned = request("PUT", "/c", b"x")
 
-        # In a signed batch, a request fails if its signature is for another path, or is missing.
-        found = batches.send(volume, [signed, signed.replace(b"/a", b"/b", 1), request("PUT", "/c", b"x")],
-                             secret.sign("POST", volume.address, "/admin/batch", {}))
-        self.assertEqual(statuses(found), [201, 403, 403])
-        self.assertEqual(self.store.files(volume), ["a"])
+        # An unsigned batch is refused, although its request is signed.
+        self.expect(post_batch(volume, frames([signed])), 403)
+        self.assertEqual(store.files(volume), [])
+
+        # In a signed batch, only the correctly signed request succeeds.
+        batch_signature = secret.sign("POST", volume.address, "/admin/batch", {})
+        responses = batches.send(volume, [signed, signed_for_another_path, unsigned], batch_signature)
+        self.assertEqual(statuses(responses), [201, 403, 403])
+        self.assertEqual(store.files(volume), ["a"])
 
     def test_a_former_leader_is_fenced_off(self):
         """An epoch is one run of a master, or one term of a leader. A volume accepts changes only from the
@@ -138,48 +202,60 @@ class VolumeTest(ClusterTest):
         store = self.new_cluster(volumes=1, subvolumes=1)
         self.expect(store.put("/key", "data"), 201)
         volume = store.volumes[0]
-        files = store.files(volume)
+        [file] = store.files(volume)
+        old_epoch = {"Larder-Turn": "1" * 32 + " 1"}
+        cases = {
+            "a delete from an old epoch": Case(request("DELETE", "/" + file, headers=old_epoch), 503),
+            "an upload from an old epoch": Case(request("PUT", "/new", b"x", old_epoch), 503),
+            "a delete without an epoch": Case(request("DELETE", "/" + file), 403),
+            # The next two requests pass the fence, and so find that the file is absent.
+            "a read without an epoch": Case(request("GET", "/absent", headers={"Larder-Internal": 1}), 404),
+            "the term rises to 5": Case(request("DELETE", "/absent", headers={"Larder-Term": 5}), 404),
+            "an upload with a lower term": Case(request("PUT", "/new", b"x", {"Larder-Term": 4}), 503),
+        }
 
-        # Writes with an old epoch, without an epoch, or with a lower term than the last one are refused.
-        # The two requests for /absent pass, and so get 404. The second raises the term to 5.
-        stale = {"Larder-Turn": "1" * 32 + " 1"}
-        found = batches.send(volume, [request("DELETE", "/" + files[0], None, stale),
-                                      request("PUT", "/new", b"x", stale),
-                                      request("DELETE", "/" + files[0]),
-                                      request("GET", "/absent", None, {"Larder-Internal": 1}),
-                                      request("DELETE", "/absent", None, {"Larder-Term": 5}),
-                                      request("PUT", "/new", b"x", {"Larder-Term": 4})])
-        self.assertEqual(statuses(found), [503, 503, 403, 404, 404, 503])
-        self.assertEqual(store.files(volume), files)
+        responses = batches.send(volume, [case.sent for case in cases.values()])
+
+        for (name, case), status in zip(cases.items(), statuses(responses), strict=True):
+            self.assertEqual(status, case.status, name)
+        self.assertEqual(store.files(volume), [file])
 
     def test_batches_count_against_the_memory_budget(self):
-        volume = self.new_volume()
-        reads = frames([request("GET", "/a")] * 64)
+        _, volume = self.lone_volume()
+        reads = frames([request("GET", "/a")] * MAX_FRAMES)
         self.expect(fetch("PUT", volume.url + "/a", b"x"), 201)
-        for _ in range(100):  # Each takes 4 MiB of the 64 MiB and must return it.
-            self.expect(fetch("POST", volume.url + "/admin/batch", reads), 200)
 
-        # Unfinished batches use up the budget. Further batches then get 503, but single requests still work.
+        # Each of these batches takes 4 MiB of the 64 MiB, and so must return it.
+        for _ in range(100):
+            self.expect(post_batch(volume, reads), 200)
+
+        # Batches whose bodies never arrive use up the budget, until the server stops sending "100 Continue".
+        announcement = request("POST", "/admin/batch",
+                               headers={"Content-Length": MAX_BATCH_SIZE, "Expect": "100-continue"})
         unfinished = []
-        while not unfinished or unfinished[-1].answer().status == 100:
-            # This bound only ends the loop if the budget never runs out.
-            self.assertLess(len(unfinished), 130)
-            unfinished.append(Raw(volume.port).send(request(
-                "POST", "/admin/batch", None, {"Content-Length": 262144, "Expect": "100-continue"})))
-            self.addCleanup(unfinished[-1].close)
-        self.expect(fetch("POST", volume.url + "/admin/batch", reads), 503)
+        while True:
+            self.assertLess(len(unfinished), 130, "the budget never runs out")
+            connection = self.enterContext(Raw(volume.port))
+            unfinished.append(connection)
+            connection.send(announcement)
+            if connection.answer().status != 100:
+                break
+
+        # Further batches are refused, but single requests still work.
+        self.expect(post_batch(volume, reads), 503)
         self.expect(fetch("GET", volume.url + "/a"), 200)
 
-        # Closing their connections returns the memory.
+        # Closing the connections returns the memory.
         for connection in unfinished:
             connection.close()
-        wait_for("the memory is returned",
-                 lambda: fetch("POST", volume.url + "/admin/batch", reads).status == 200)
+        wait_for("the memory is returned", lambda: post_batch(volume, reads).status == 200)
 
     def test_a_disk_that_hangs_delays_only_its_own_requests(self):
         need_disks()
-        volume = self.new_volume(start=False)
-        disk = Disk(self.store.path("slow"))
+        store, volume = self.lone_volume(start=False)
+
+        # sv00 is an ordinary directory, and sv01 is a disk that the test can freeze.
+        disk = Disk(store.path("slow"))
         self.addCleanup(disk.close)
         self.addCleanup(volume.stop)
         self.addCleanup(disk.go_on)
@@ -190,20 +266,26 @@ class VolumeTest(ClusterTest):
         for path in "/sv00/read", "/sv00/old", "/sv01/old":
             self.expect(fetch("PUT", volume.url + path, b"x"), 201)
 
-        # The requests for sv00 get their responses while sv01 hangs. The others follow when it recovers.
         disk.hang()
-        requests = [request("PUT", "/sv01/new", b"x"), request("DELETE", "/sv01/old"),
-                    request("PUT", "/sv00/new", b"x"), request("DELETE", "/sv00/old"),
-                    request("GET", "/sv00/read")]
-        for number in range(20):  # If they kept their reservations, these would exhaust the budget.
+        read = request("GET", "/sv00/read")
+
+        # Each client leaves after its reads, while its PUT is still stuck. If these batches kept their
+        # memory, they would exhaust the budget. A stream's wait_for() returns the statuses by position.
+        reads = [read] * (MAX_FRAMES - 1)
+        for number in range(20):
             stuck = request("PUT", f"/sv01/{number}", b"x")
-            # The client leaves after the 63 reads, while the PUT is still stuck.
-            with batches.Stream(volume, [stuck] + requests[-1:] * 63) as abandoned:
-                self.assertEqual(abandoned.wait_for(63), dict.fromkeys(range(1, 64), 200))
-        with batches.Stream(volume, requests) as stream:
-            self.assertEqual(stream.wait_for(3), {2: 201, 3: 204, 4: 200})  # The statuses by position.
+            with batches.Stream(volume, [stuck, *reads]) as abandoned:
+                self.assertEqual(abandoned.wait_for(len(reads)), dict.fromkeys(range(1, MAX_FRAMES), 200))
+
+        # The requests for sv00 get their responses while sv01 hangs. The others follow when it recovers.
+        for_sv01 = [request("PUT", "/sv01/new", b"x"), request("DELETE", "/sv01/old")]
+        for_sv00 = [request("PUT", "/sv00/new", b"x"), request("DELETE", "/sv00/old"), read]
+        sv01_statuses = {0: 201, 1: 204}
+        sv00_statuses = {2: 201, 3: 204, 4: 200}
+        with batches.Stream(volume, for_sv01 + for_sv00) as stream:
+            self.assertEqual(stream.wait_for(len(for_sv00)), sv00_statuses)
             disk.go_on()
-            self.assertEqual(stream.wait_for(5), {0: 201, 1: 204, 2: 201, 3: 204, 4: 200})
+            self.assertEqual(stream.wait_for(len(for_sv01 + for_sv00)), sv01_statuses | sv00_statuses)
 
 
 class MasterTest(ClusterTest):
@@ -232,14 +314,16 @@ class MasterTest(ClusterTest):
 
         for key in store.list()["keys"]:
             response = self.expect(store.get(key), 200)  # This comes from the volume server itself.
-            self.assertEqual((response.body, response.headers["content-type"],
-                              response.headers["content-disposition"]),
-                             (objects.content(key), "text/odd", key))
+            self.assertEqual(response.body, objects.content(key))
+            # objects.put() has sent these two headers.
+            self.assertEqual(response.headers["content-type"], "text/odd")
+            self.assertEqual(response.headers["content-disposition"], key)
 
     def test_a_drain_checks_and_reads_replicas_in_batches(self):
         store = self.new_cluster(volumes=2, replicas=1, subvolumes=1,
                                  master_options=["--threads", "1", "--grace", "1h"])
-        objects, source = Objects(self, store), store.volumes[0]
+        objects = Objects(self, store)
+        source = store.volumes[0]
         keys = objects.new_keys() + objects.new_keys()
         together(objects.put, keys)
 
@@ -248,7 +332,8 @@ class MasterTest(ClusterTest):
         store.master.stop()
         store.start_master()
 
-        moved, before = len(store.files(source)), batched_requests([source])
+        moved = len(store.files(source))
+        before = batched_requests([source])
         self.expect(fetch("POST", store.url + "/admin/drain", source.url.encode()), 200)
         wait_for("the volume is drained",
                  lambda: not store.admin("/admin/volume-keys?volume=" + source.address)["keys"])
@@ -266,28 +351,29 @@ class MasterTest(ClusterTest):
         self.assertEqual(batched_requests(store.volumes), 0)
 
     @unittest.skipUnless(shutil.which("nginx") or os.path.exists("/usr/sbin/nginx"), "no nginx here")
-    def test_nginx_volumes_beside_larder_volumes(self):
+    def test_an_nginx_volume_gets_no_batches_although_its_neighbour_does(self):
         store = self.new_cluster(volumes=0, replicas=2, start=False)
-        store.new_volume()
-        store.new_volume(nginx=True)
+        larder_volume = store.new_volume()
+        nginx = store.new_volume(nginx=True)
         store.master = store.new_master()
         store.start_master()
         store.run_larder("bench", "--op", "cycle", "--count", "600", "--clients", "32")
-        self.assertGreater(batched_requests(store.volumes[:1]), 0)
-        self.assertNotIn("/admin/batch", store.volumes[1].log_text())
+        self.assertGreater(batched_requests([larder_volume]), 0)
+        self.assertNotIn("/admin/batch", nginx.log_text())
 
     @unittest.skipUnless(shutil.which("nginx") or os.path.exists("/usr/sbin/nginx"), "no nginx here")
     def test_a_reverse_proxy_that_rewrites_paths_gets_no_batches(self):
         """The proxy could not rewrite the paths inside a batch, so files would be misplaced."""
         store = self.new_cluster(volumes=1, start=False)
         volume = store.volumes[0].start()
+
+        # nginx forwards /v/PATH to /PATH on the volume server.
         proxy = nginx_server("proxy", store.dir, store.path("unused"), free_port())
-        with open(proxy.argv[-1]) as file:
-            conf = file.read()
-        with open(proxy.argv[-1], "w") as file:
-            file.write(conf.replace("location / {", f"location /v/ {{ proxy_pass {volume.url}/; }}\n"
-                                                    "location / {"))
-        self.addCleanup(proxy.start().kill)
+        config = pathlib.Path(proxy.option("-c"))
+        forwarding = f"location /v/ {{ proxy_pass {volume.url}/; }}\n"
+        config.write_text(config.read_text().replace("location / {", forwarding + "location / {"))
+        proxy.start()
+        self.addCleanup(proxy.kill)
 
         # The store works through the proxy, and sends it no batch.
         store.master = store.new_master(volumes=[proxy.address + "/v"])

@@ -36,24 +36,36 @@ class LayoutTest(ClusterTest):
         self.assertEqual(cluster.master.log_text().count(text), 1)
         self.assertIn(text, cluster.run_larder("status").stdout)
 
-    def test_free_space(self):
-        cluster = self.store_with_disks(["sv00", "sv01"], 2)
-        for space in (cluster.admin("/admin/status")["room"], cluster.admin("/admin/volumes")["volumes"][0],
-                      cluster.admin("/admin/health", cluster.volumes[0])):
-            self.assertEqual(space["total"], 2 * DISK_SIZE)
-            self.assertTrue(DISK_SIZE < space["free"] <= 2 * DISK_SIZE, space)
-        self.assertEqual(replicas.metric(cluster.master, "larder_room_bytes"), 2 * DISK_SIZE)
-        self.assertLessEqual(replicas.metric(cluster.master, "larder_free_bytes"), 2 * DISK_SIZE)
+    def test_the_reported_space_is_that_of_the_mounted_disks_without_the_root_disk(self):
+        cluster = self.store_with_disks(["sv00", "sv01"], subvolumes=2)
+        capacity = 2 * DISK_SIZE
+
+        reports = {
+            "the master's status": cluster.admin("/admin/status")["room"],
+            "the master's list of volumes": cluster.admin("/admin/volumes")["volumes"][0],
+            "the volume's health": cluster.admin("/admin/health", cluster.volumes[0]),
+        }
+        for name, space in reports.items():
+            with self.subTest(name):
+                self.assertEqual(space["total"], capacity)
+                self.assertGreater(space["free"], DISK_SIZE)
+                self.assertLessEqual(space["free"], capacity)
+
+        self.assertEqual(replicas.metric(cluster.master, "larder_room_bytes"), capacity)
+        self.assertLessEqual(replicas.metric(cluster.master, "larder_free_bytes"), capacity)
         self.assertNotIn("root disk", cluster.run_larder("status").stdout)
 
-    def test_fewer_disks_than_subvolumes(self):
-        cluster = self.store_with_disks(["sv00", "sv01", "sv02", "sv03"], 10)
+    def test_subvolumes_without_a_disk_cause_a_warning(self):
+        cluster = self.store_with_disks(["sv00", "sv01", "sv02", "sv03"], subvolumes=10)
+
         self.assert_warns_once(cluster,
                                "only 4 of its 10 subvolumes (--subvolumes 10), so 60% of its objects "
                                "go to the root disk")
 
     def test_disks_with_decimal_names_are_reported_as_unused(self):
-        cluster = self.store_with_disks(["sv%02d" % number for number in range(12)], 12)
+        # The last two disks are mounted on sv10 and sv11, instead of sv0A and sv0B.
+        cluster = self.store_with_disks([f"sv{number:02d}" for number in range(12)], subvolumes=12)
+
         self.assert_warns_once(cluster, "disks that get no objects (sv10, sv11), because --subvolumes 12 "
                                "uses only sv00 to sv0B")
         self.assert_warns_once(cluster, "names are hexadecimal")

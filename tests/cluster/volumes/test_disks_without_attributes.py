@@ -2,7 +2,8 @@
 
 larder normally keeps those properties in the attributes of the object's file. A sidecar is a separate file
 that holds the properties that are set later. The inherited put(), put_retention() and is_locked() act on
-self.object_key, in a bucket with object lock.
+self.object_key, in a bucket with object lock. is_locked() asserts that a version cannot be deleted, and
+lock_of() returns its retention mode, retention date and legal hold.
 """
 from locks import HOLD, LATE, MODE, UNTIL, LockTest
 from no_attributes import deny_attributes
@@ -15,29 +16,44 @@ class WithoutAttributes(LockTest, BackupTest):
     def start_volume_without_attributes(self, store):
         volume = store.new_volume(start=False)
         deny_attributes(volume)
-        volume.start()
+        return volume.start()
 
-    def test_properties_are_refused_or_kept_in_a_sidecar(self):
+    def store_without_attributes(self):
+        """Starts a store with one such volume, and provides the S3 client self.s3 and self.bucket."""
         store = self.new_cluster(**with_endpoint(volumes=0, replicas=1), start=False)
         self.start_volume_without_attributes(store)
         store.master = store.new_master()
         store.start_master()
         self.use_new_bucket(store.master)
+        return store
 
-        # An upload cannot set a lock or a tag. A lock that is set afterwards is kept in a sidecar file.
-        for fields in {MODE: "COMPLIANCE", UNTIL: LATE}, {HOLD: "ON"}, {"x-amz-tagging": "a=1"}:
-            answer = self.expect(self.s3.put(self.object_key, b"value", fields), 501)
-            self.assertIn(b"extended attributes", answer.body)
-        self.assertEqual(texts(self.ok(self.s3.get(self.bucket, versions="")), "Version/Key"), [])
+    def test_an_upload_cannot_set_a_property_but_a_later_lock_survives_in_a_sidecar(self):
+        store = self.store_without_attributes()
+        [old_volume] = store.volumes
+
+        # An upload with a lock or a tag is refused, and stores nothing.
+        cases = {
+            "a retention": {MODE: "COMPLIANCE", UNTIL: LATE},
+            "a legal hold": {HOLD: "ON"},
+            "a tag": {"x-amz-tagging": "a=1"},
+        }
+        for name, headers in cases.items():
+            with self.subTest(name):
+                refusal = self.expect(self.s3.put(self.object_key, b"value", headers), 501)
+                self.assertIn(b"extended attributes", refusal.body)
+        listing = self.ok(self.s3.get(self.bucket, versions=""))
+        self.assertEqual(texts(listing, "Version/Key"), [])
+
+        # A lock that is set after the upload is accepted.
         version = self.put()
         self.ok(self.put_retention("COMPLIANCE", LATE, versionId=version))
 
         # An object can move to another such disk, even if the index has headers for it.
         self.expect(store.put("/typed", b"value", Content_Type="text/odd"), 201)
-        self.start_volume_without_attributes(store)
-        store.run_larder("add-volume", store.names()[1])
-        store.run_larder("drain", store.names()[0])
-        wait_for("the old replicas are gone", lambda: not store.files(store.volumes[0]))
+        new_volume = self.start_volume_without_attributes(store)
+        store.run_larder("add-volume", new_volume.address)
+        store.run_larder("drain", old_volume.address)
+        wait_for("the old replicas are gone", lambda: not store.files(old_volume))
 
         # The lock survives a rebuild, whose exit status 1 says that it could not recover everything.
         self.lose_index(store)

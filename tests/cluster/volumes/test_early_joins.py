@@ -4,6 +4,7 @@ This "early join" writes to a temporary file. The final join, which self.join() 
 its list begins with exactly the same parts, and otherwise starts from the beginning. The tests send their
 requests straight to the volume server with self.request_as_master().
 """
+import collections
 import fcntl
 import glob
 import os
@@ -18,8 +19,13 @@ from timing import no_stalls
 from volume_requests import MIB, VolumeTest
 from waiting import wait_for
 
-PARTS = [random.Random(i).randbytes(size) for i, size in enumerate((2 * MIB, 2 * MIB + 7, 3 * MIB, 100))]
+FIRST = random.Random(0).randbytes(2 * MIB)
+SECOND = random.Random(1).randbytes(2 * MIB + 7)
+THIRD = random.Random(2).randbytes(3 * MIB)
+FOURTH = random.Random(3).randbytes(100)
 FICLONE = 0x40049409  # The ioctl that makes two files share their blocks.
+
+Part = collections.namedtuple("Part", "path data")  # A part that the volume has stored.
 
 
 def can_share_blocks(directory):
@@ -44,35 +50,45 @@ class EarlyJoinTest(VolumeTest):
             self.skipTest("early joins need 2 GiB of free space on a file system without reflinks")
 
     def put_part(self, number, data):
-        """Returns the part's MD5 and its path."""
+        """Uploads a part, and returns it."""
         # The volume recognizes a part by its key, which has the object's name, the upload's ID and the part's
         # number.
         path = file_path("/admin/s3/p/bucket/%s\1%s/%05d" % (self._testMethodName, "0" * 32, number))
         self.expect(self.request_as_master("PUT", path, body=data), 201, 204)
-        return md5(data), path
+        return Part(path, data)
 
     def temporary_files(self):
         return glob.glob(self.volume.dir + "/.larder/tmp/*")
 
-    def upload(self, count=3):
+    def upload_and_wait_for_early_join(self, *contents):
         """Uploads parts in reverse order. Returns them and a descriptor of the file that has joined them."""
-        parts = [self.put_part(index + 1, PARTS[index]) for index in reversed(range(count))]
-        parts.reverse()
+        parts = []
+        for number, data in reversed(list(enumerate(contents, start=1))):
+            parts.insert(0, self.put_part(number, data))
 
-        joined_size = sum(map(len, PARTS[:count]))
+        joined_size = sum(map(len, contents))
         wait_for("the parts are joined",
                  lambda: [os.path.getsize(name) for name in self.temporary_files()] == [joined_size])
         early = os.open(self.temporary_files()[0], os.O_RDONLY)
         self.addCleanup(os.close, early)
         return parts, early
 
-    def assert_joins(self, parts, data, early, adopted):
+    def final_join(self, parts):
+        """Asks the volume to join the parts into self.path("joined"), and returns the response."""
+        return self.join([(md5(part.data), part.path) for part in parts], self.path("joined"))
+
+    def assert_joins(self, parts, early, adopted):
         """Completes the upload. `adopted` says whether the result must be the file of the early join."""
         path = self.path("joined")
-        self.expect(self.join(parts, path), 201)
-        self.assertEqual(os.path.samestat(os.fstat(early), os.stat(self.volume.dir + path)), adopted)
-        self.expect_content(path, b"".join(data))
-        self.assertEqual(self.expect(self.compute_md5(path), 200).headers["content-md5"], md5(b"".join(data)))
+        content = b"".join(part.data for part in parts)
+
+        self.expect(self.final_join(parts), 201)
+
+        is_same_file = os.path.samestat(os.fstat(early), os.stat(self.volume.dir + path))
+        self.assertEqual(is_same_file, adopted)
+        self.expect_content(path, content)
+        checksum = self.expect(self.compute_md5(path), 200).headers["content-md5"]
+        self.assertEqual(checksum, md5(content))
         self.wait_until_dropped()
 
     def wait_until_dropped(self):
@@ -80,61 +96,75 @@ class EarlyJoinTest(VolumeTest):
         wait_for("the temporary file is gone", lambda: not self.temporary_files(), within=2 * SLOW)
 
     def test_the_join_uses_the_file_and_leaves_the_parts(self):
-        parts, early = self.upload()
-        parts.append(self.put_part(4, PARTS[3]))
-        self.assert_joins(parts, PARTS, early, adopted=True)
-        for (_, path), data in zip(parts, PARTS):
-            self.expect_content(path, data)
+        parts, early = self.upload_and_wait_for_early_join(FIRST, SECOND, THIRD)
+        parts.append(self.put_part(4, FOURTH))
+
+        self.assert_joins(parts, early, adopted=True)
+
+        for part in parts:
+            self.expect_content(part.path, part.data)
 
     def test_the_join_continues_after_a_gap_in_the_numbers(self):
-        parts, early = self.upload(2)
-        parts += [self.put_part(5, PARTS[2]), self.put_part(9, PARTS[3])]
-        self.assert_joins(parts, PARTS, early, adopted=True)
+        parts, early = self.upload_and_wait_for_early_join(FIRST, SECOND)
+        parts.append(self.put_part(5, THIRD))
+        parts.append(self.put_part(9, FOURTH))
+
+        self.assert_joins(parts, early, adopted=True)
 
     def test_a_skipped_part_is_left_out(self):
-        parts, early = self.upload()
-        self.assert_joins(parts[::2], PARTS[:3:2], early, adopted=False)
+        (first, _second, third), early = self.upload_and_wait_for_early_join(FIRST, SECOND, THIRD)
+
+        self.assert_joins([first, third], early, adopted=False)
 
     def test_an_unused_last_part_is_left_out(self):
-        parts, early = self.upload()
-        self.assert_joins(parts[:2], PARTS[:2], early, adopted=False)
+        (first, second, _third), early = self.upload_and_wait_for_early_join(FIRST, SECOND, THIRD)
+
+        self.assert_joins([first, second], early, adopted=False)
 
     def test_a_replaced_part_drops_the_file(self):
-        parts, early = self.upload()
-        parts[1] = self.put_part(2, PARTS[1][::-1])
+        (first, _second, third), early = self.upload_and_wait_for_early_join(FIRST, SECOND, THIRD)
+
+        new_second = self.put_part(2, SECOND[::-1])
+
         self.wait_until_dropped()
-        self.assert_joins(parts, [PARTS[0], PARTS[1][::-1], PARTS[2]], early, adopted=False)
+        self.assert_joins([first, new_second, third], early, adopted=False)
 
     def test_an_aborted_upload_drops_the_file(self):
-        parts, _ = self.upload()
-        self.expect(self.request_as_master("DELETE", parts[1][1]), 204)
+        (first, second, third), _ = self.upload_and_wait_for_early_join(FIRST, SECOND, THIRD)
+
+        self.expect(self.request_as_master("DELETE", second.path), 204)
+
         self.wait_until_dropped()
-        self.expect(self.join(parts, self.path("joined")), 404)
+        self.expect(self.final_join([first, second, third]), 404)
 
     def test_a_corrupt_part_is_not_joined(self):
-        second = self.put_part(2, PARTS[1])
-        flip_in_file(self.volume.dir + second[1], MIB)
-        first = self.put_part(1, PARTS[0])
-        self.expect(self.join([first, second], self.path("joined")), 422)
+        # The second part is already corrupt when the first arrives.
+        second = self.put_part(2, SECOND)
+        flip_in_file(self.volume.dir + second.path, at=MIB)
+        first = self.put_part(1, FIRST)
+
+        self.expect(self.final_join([first, second]), 422)
+
         self.wait_until_dropped()
         self.expect(self.request_as_master("GET", self.path("joined")), 404)
 
     def test_an_idle_file_is_dropped(self):
-        parts, early = self.upload()
+        parts, early = self.upload_and_wait_for_early_join(FIRST, SECOND, THIRD)
         wait_for("the idle file is gone", lambda: not self.temporary_files())
-        self.assert_joins(parts, PARTS[:3], early, adopted=False)
+        self.assert_joins(parts, early, adopted=False)
 
     def test_a_kill_loses_nothing(self):
-        parts, early = self.upload()
+        parts, early = self.upload_and_wait_for_early_join(FIRST, SECOND, THIRD)
         self.volume.kill()
         self.volume.start()
-        self.assert_joins(parts, PARTS[:3], early, adopted=False)
+        self.assert_joins(parts, early, adopted=False)
 
     def test_a_shutdown_removes_the_file(self):
-        self.upload()
+        self.upload_and_wait_for_early_join(FIRST, SECOND, THIRD)
         self.volume.stop()
         left = self.temporary_files()
-        self.volume.start()
+        self.volume.start()  # The other tests need the volume even if this one fails.
+
         self.assertEqual(left, [])
 
     def test_nothing_is_joined_early_if_space_is_short(self):
@@ -151,7 +181,7 @@ class EarlyJoinTest(VolumeTest):
 
         # No temporary file appears while the parts arrive, but the final join succeeds.
         parts = []
-        for number, data in enumerate(PARTS, 1):
+        for number, data in enumerate([FIRST, SECOND, THIRD, FOURTH], start=1):
             parts.append(self.put_part(number, data))
             self.assertEqual(self.temporary_files(), [])
-        self.expect(self.join(parts, self.path("joined")), 201)
+        self.expect(self.final_join(parts), 201)

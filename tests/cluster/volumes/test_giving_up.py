@@ -13,67 +13,90 @@ from shards import ShardsTest
 from supervised import objects
 from terminals import on_terminal
 
+OBJECTS = objects(20)  # The content of each object, by its key.
+
+
+def flip_first_byte(path):
+    flip_in_file(path, at=0)
+
 
 class GivingUp(ShardsTest):
     def fill(self, store):
-        """Stores 20 objects for assert_intact(), and returns the set of volumes that has each of them."""
-        self.stored = objects(20)
-        for key, body in self.stored.items():
+        """Stores OBJECTS. Returns a list that has, for each object, the set of volumes with its replicas."""
+        for key, body in OBJECTS.items():
             self.expect(store.put(key, body), 201)
-        return [set(map(store.volume_of, store.places_with(key))) for key in self.stored]
+        return [set(map(store.volume_of, store.places_with(key))) for key in OBJECTS]
 
     def give_up(self, store, *args, **options):
         return store.run_larder("remove-volume", "--lost", *args, **options)
 
-    def kill(self, store, *volumes):
+    def kill_and_wait_until_down(self, store, *volumes):
         for volume in volumes:
             volume.kill()
         for volume in volumes:
             wait_state(store, volume, "down")
 
     def assert_intact(self, store):
-        for key, body in self.stored.items():
+        for key, body in OBJECTS.items():
             self.assertEqual(self.expect(store.get(key), 200).body, body)
 
     def test_the_other_replica_is_down(self):
         store = self.new_cluster(volumes=3, replicas=2)
         holders = self.fill(store)
         running, dead = holders[0]
-        self.kill(store, dead)
+        self.kill_and_wait_until_down(store, dead)
 
-        # The route refuses to lose the last available replicas. The command copies them first.
+        # The route refuses to lose the last available replicas.
         self.expect(fetch("POST", store.url + "/admin/remove-volume?lost", running.address.encode()), 409)
+
+        # The command copies them first.
         last_replicas = holders.count({running, dead})
-        self.assertIn(f"last replica of {last_replicas} object", self.give_up(store, running.address).stderr)
-        self.assertNotIn("will be lost", self.give_up(store, dead.address).output)
+        removal = self.give_up(store, running.address)
+        self.assertIn(f"last replica of {last_replicas} object", removal.stderr)
+
+        # Nothing depends on the dead volume any more.
+        removal = self.give_up(store, dead.address)
+        self.assertNotIn("will be lost", removal.output)
         self.assert_intact(store)
 
-    def give_up_after_damage(self, volumes, damage, is_refused=False):
-        """Applies `damage` to the other replicas of the first volume's objects, which the index does not
-        notice. Then gives that volume up, and checks that no object is lost."""
+    def store_that_depends_on_one_volume(self, volumes, damage):
+        """Calls damage(path) for the other replicas of the first volume's objects, which the index does not
+        notice. Returns the store and that volume."""
         store = self.new_cluster(volumes=volumes, replicas=2, subvolumes=1)
         self.fill(store)
         running, *others = store.volumes
         for volume in others:
             for name in set(store.files(volume)) & set(store.files(running)):
                 damage(os.path.join(volume.dir, name))
+        return store, running
 
-        if is_refused:
-            refusal = self.give_up(store, running.address, exit_status=1)
-            self.assertIn("larder verify --deep --repair", refusal.stderr)
-            store.run_larder("verify", "--deep", "--repair")
+    def test_an_object_is_saved_if_its_other_replica_has_vanished(self):
+        store, running = self.store_that_depends_on_one_volume(volumes=2, damage=os.unlink)
+
         self.give_up(store, running.address)
+
         running.kill()
         self.assert_intact(store)
 
-    def test_the_other_replica_has_vanished(self):
-        self.give_up_after_damage(2, os.unlink)
+    def test_an_object_is_saved_if_its_other_replica_is_corrupt(self):
+        store, running = self.store_that_depends_on_one_volume(volumes=3, damage=flip_first_byte)
 
-    def test_the_other_replica_is_corrupt(self):
-        self.give_up_after_damage(3, lambda path: flip_in_file(path, 0))
+        self.give_up(store, running.address)
+
+        running.kill()
+        self.assert_intact(store)
 
     def test_the_other_replica_is_corrupt_and_no_volume_is_spare(self):
-        self.give_up_after_damage(2, lambda path: flip_in_file(path, 0), is_refused=True)
+        store, running = self.store_that_depends_on_one_volume(volumes=2, damage=flip_first_byte)
+
+        refusal = self.give_up(store, running.address, exit_status=1)
+        self.assertIn("larder verify --deep --repair", refusal.stderr)
+
+        # After the advised command, the volume can be given up without a loss.
+        store.run_larder("verify", "--deep", "--repair")
+        self.give_up(store, running.address)
+        running.kill()
+        self.assert_intact(store)
 
     def test_recovery_after_the_route_has_trusted_the_index(self):
         """The steps are those of larder-by-hand(7), 'Copy files from an old disk with rsync'."""
@@ -84,9 +107,11 @@ class GivingUp(ShardsTest):
         for name in store.files(other):
             os.unlink(os.path.join(other.dir, name))
 
-        # The route trusts the index, and so gives up the only files that are left.
+        # Without ?lost, the route refuses, and advises the command.
         refusal = self.expect(fetch("POST", store.url + "/admin/remove-volume", old.address.encode()), 409)
         self.assertIn(b"'larder remove-volume --lost'", refusal.body)
+
+        # With ?lost, it trusts the index, and so gives up the only files that are left.
         self.expect(fetch("POST", store.url + "/admin/remove-volume?lost", old.address.encode()), 200)
         store.run_larder("add-volume", store.new_volume().address)
         store.run_larder("scrub", "--wait", exit_status=1)  # The scrub notices the loss.
@@ -95,8 +120,8 @@ class GivingUp(ShardsTest):
         # The missing files are copied back from the old disk.
         missing = store.run_larder("verify", "--missing-files", "--settle", "1ms", exit_status=1).stdout_bytes
         run_command("rsync", "-aXu", "--files-from=-", old.dir, other.dir, data=missing)
-        for command in "scrub", "repair":
-            store.run_larder(command, "--wait")
+        store.run_larder("scrub", "--wait")
+        store.run_larder("repair", "--wait")
         old.kill()
         self.assert_intact(store)
 
@@ -104,7 +129,7 @@ class GivingUp(ShardsTest):
         store = self.new_cluster(volumes=2, replicas=1)
         self.expect(store.put("/lost", "x"), 201)
         [dead] = map(store.volume_of, store.places_with("/lost"))
-        self.kill(store, dead)
+        self.kill_and_wait_until_down(store, dead)
         self.give_up(store, "--yes", dead.address)
 
         scrub = store.run_larder("scrub", "--wait", exit_status=1)
@@ -118,10 +143,12 @@ class GivingUp(ShardsTest):
         self.expect(store.put("/gone", "x"), 201)
         holders = [volume for volume in store.volumes if store.files(volume)]
         for volume in holders:
-            os.unlink(os.path.join(volume.dir, *store.files(volume)))
-        self.give_up(store, holders[0].address)
+            [name] = store.files(volume)
+            os.unlink(os.path.join(volume.dir, name))
 
-    def test_one_replica_in_two_shards(self):
+        self.give_up(store, holders[0].address, exit_status=0)
+
+    def test_the_only_replicas_of_both_shards_are_saved(self):
         store = self.new_store(shards=2, volumes=2, replicas=1)
         holders = self.fill(store)
         [running] = holders[0]
@@ -130,7 +157,7 @@ class GivingUp(ShardsTest):
         self.assertNotIn("is lost", removal.output)
         self.assert_intact(store)
 
-    def test_no_volume_can_accept_them(self):
+    def test_nothing_is_removed_if_no_volume_can_accept_the_last_replicas(self):
         store = self.new_cluster(volumes=2, replicas=2)
         self.fill(store)
         refusal = self.give_up(store, "127.0.0.1", exit_status=1)  # This names both volumes.
@@ -138,14 +165,14 @@ class GivingUp(ShardsTest):
         self.assert_intact(store)
         self.expect(store.put("/after", "the drain was canceled"), 201)
 
-    def test_dead_volumes(self):
+    def test_a_dead_volume_with_last_replicas_stays_without_a_confirmation(self):
         store = self.new_cluster(volumes=4, replicas=2)
         holders = self.fill(store)
         first, second = holders[0]
-        self.kill(store, first, second)
+        self.kill_and_wait_until_down(store, first, second)
 
         # The command counts the objects that would be lost, and changes nothing without a confirmation.
-        warning = rf"(?s) {holders.count(holders[0])} objects? will be lost"
+        warning = rf"(?s) {holders.count({first, second})} objects? will be lost"
         status, screen = on_terminal(store, "remove-volume", "--lost", first.address, answer="n")
         self.assertEqual(status, 1)
         self.assertRegex(screen, warning + r".*\[y/N\].*nothing was changed")
@@ -160,7 +187,7 @@ class GivingUp(ShardsTest):
     def test_a_loss_needs_yes_without_a_terminal(self):
         store = self.new_cluster(volumes=2, replicas=1)
         [dead] = self.fill(store)[0]
-        self.kill(store, dead)
+        self.kill_and_wait_until_down(store, dead)
 
         refusal = self.give_up(store, dead.address, exit_status=1)
         self.assertRegex(refusal.stderr, "(?s)will be lost.*add --yes")

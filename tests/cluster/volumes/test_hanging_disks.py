@@ -8,9 +8,9 @@ import json
 import os
 import shutil
 import tempfile
-import threading
 import time
 import unittest
+from concurrent.futures import ThreadPoolExecutor
 
 from block_devices import Disk, need_disks, works
 from command_runner import run_command
@@ -22,34 +22,41 @@ CLIENTS = 80  # This is more than a volume server has threads for two disks.
 
 
 class DisksTest(unittest.TestCase):
+    """Each test has a volume server self.volume without a master, which the test must start."""
+
     def setUp(self):
         self.dir = tempfile.mkdtemp(prefix="larder-disks.", dir=temp_root())
-        self.addCleanup(shutil.rmtree, self.dir, True)
+        self.addCleanup(shutil.rmtree, self.dir, ignore_errors=True)
         os.makedirs(self.dir + "/v")
         port = free_port()
         argv = server_command("larder-volume", "--port", str(port), "--dir", self.dir + "/v")
         self.volume = Server("volume", argv, port, "/admin/health", self.dir + "/log")
 
-    def new_disk(self, number, subvolumes):
-        folder = "%s/%d" % (self.dir, number)
-        os.makedirs(folder)
-        disk = Disk(folder)
-        self.addCleanup(disk.close)
+    def link_subvolumes(self, file_system, subvolumes):
+        """Makes these subvolumes links to new directories on another file system."""
         for name in subvolumes:
-            os.makedirs("%s/%s" % (disk.path, name))
-            os.symlink("%s/%s" % (disk.path, name), "%s/v/%s" % (self.dir, name))
+            os.makedirs(f"{file_system}/{name}")
+            os.symlink(f"{file_system}/{name}", f"{self.dir}/v/{name}")
+
+    def new_disk(self, subvolumes):
+        disk = Disk(tempfile.mkdtemp(dir=self.dir))
+        self.addCleanup(disk.close)
+        self.link_subvolumes(disk.path, subvolumes)
         return disk
 
     def put(self, path, timeout=10):
+        """Uploads a small file, and returns the response's status."""
         return fetch("PUT", self.volume.url + path, b"x" * 100, timeout=timeout * SLOW).status
 
-    def states(self):
-        answer = fetch("GET", self.volume.url + "/admin/health", timeout=5 * SLOW)
-        self.assertEqual(answer.status, 200)
-        return {name: sub["state"] for name, sub in json.loads(answer.body)["subvolumes"].items()}
+    def subvolume_reports(self):
+        health = fetch("GET", self.volume.url + "/admin/health", timeout=5 * SLOW)
+        self.assertEqual(health.status, 200)
+        return json.loads(health.body)["subvolumes"]
 
-    def test_file_system_without_attributes(self):
-        """Two subvolumes share the file system. Both report the problem, but it is logged only once."""
+    def states(self):
+        return {name: report["state"] for name, report in self.subvolume_reports().items()}
+
+    def test_a_file_system_without_attributes_is_reported_for_each_subvolume_but_logged_once(self):
         can_mount_ramfs = os.getuid() == 0 and works("unshare", "-m", "mount", "-t", "ramfs", "none", "/mnt")
         if not can_mount_ramfs:
             raise unittest.SkipTest("needs mounts, which are not allowed here")
@@ -59,24 +66,22 @@ class DisksTest(unittest.TestCase):
         os.makedirs(plain)
         run_command("mount", "-t", "ramfs", "none", plain)
         self.addCleanup(works, "umount", plain)
-        for name in ("sv00", "sv01"):
-            os.makedirs("%s/%s" % (plain, name))
-            os.symlink("%s/%s" % (plain, name), "%s/v/%s" % (self.dir, name))
+        self.link_subvolumes(plain, ["sv00", "sv01"])
         self.volume.start()
         self.addCleanup(self.volume.kill)
 
         self.assertEqual(self.put("/sv02/aa/bb/first"), 201)
         wait_for("the health report has sv02", lambda: "sv02" in self.states())
-        answer = json.loads(fetch("GET", self.volume.url + "/admin/health").body)
+
         # The report has the member "attributes" only for a disk that lacks them.
-        self.assertEqual({name: sub.get("attributes") for name, sub in answer["subvolumes"].items()},
-                         {"": None, "sv00": False, "sv01": False, "sv02": None})
+        attributes = {name: report.get("attributes") for name, report in self.subvolume_reports().items()}
+        self.assertEqual(attributes, {"": None, "sv00": False, "sv01": False, "sv02": None})
         wait_for_log(self.volume, "has no extended attributes")
         self.assertEqual(self.volume.log_text().count("has no extended attributes"), 1)
 
-    def test_disks_that_hang(self):
+    def test_uploads_that_are_stuck_on_two_disks_do_not_block_a_third(self):
         need_disks()
-        disks = [self.new_disk(1, ("sv00", "sv01")), self.new_disk(2, ("sv02", "sv03"))]
+        disks = [self.new_disk(subvolumes=["sv00", "sv01"]), self.new_disk(subvolumes=["sv02", "sv03"])]
         self.volume.start()
         self.addCleanup(self.volume.kill)
         for number in range(5):  # sv04 is an ordinary directory, which never hangs.
@@ -84,16 +89,14 @@ class DisksTest(unittest.TestCase):
         time.sleep(2.5)  # After this, all that a disk check reads is in memory.
 
         # Many uploads get stuck on the two hanging disks.
-        results = []
+        pool = self.enterContext(ThreadPoolExecutor(max_workers=CLIENTS))
         for disk in disks:
             disk.hang()
             self.addCleanup(disk.go_on)  # Otherwise, the volume server could not be killed.
-
-        def put(number):
-            results.append(self.put("/sv%02d/%02x/cc/%d" % (number % 4, number, number), 120))
-        threads = [threading.Thread(target=put, args=(number,)) for number in range(CLIENTS)]
-        for thread in threads:
-            thread.start()
+        uploads = []
+        for number in range(CLIENTS):
+            subvolume = f"sv{number % 4:02d}"
+            uploads.append(pool.submit(self.put, f"/{subvolume}/{number:02x}/cc/{number}", timeout=120))
         time.sleep(1)  # This gives the uploads time to reach the disks.
 
         # The fifth subvolume keeps working, and the health report names the other four.
@@ -109,17 +112,15 @@ class DisksTest(unittest.TestCase):
         # Every stuck upload gets a response when the disks recover.
         for disk in disks:
             disk.go_on()
-        for thread in threads:
-            thread.join()
-        self.assertEqual(len(results), CLIENTS)
-        self.assertLessEqual(set(results), {201, 503})
+        for upload in uploads:
+            self.assertIn(upload.result(), (201, 503))
         wait_for("all are up again", lambda: set(self.states().values()) == {"up"})
         self.volume.stop()
         self.assertEqual(self.volume.problems, [])
 
     def test_an_upload_that_has_begun_waits(self):
         need_disks()
-        disk = self.new_disk(1, ("sv00",))
+        disk = self.new_disk(subvolumes=["sv00"])
         self.volume.start()
         self.addCleanup(self.volume.kill)
         self.assertEqual(self.put("/sv00/aa/bb/first"), 201)
@@ -144,9 +145,9 @@ class DisksTest(unittest.TestCase):
         self.assertEqual(upload.answer().status, 201)
         wait_for_log(self.volume, "event=hung")
 
-    def test_start_while_a_disk_hangs(self):
+    def test_the_server_starts_while_a_disk_hangs(self):
         need_disks()
-        disk = self.new_disk(1, ("sv00", "sv01"))
+        disk = self.new_disk(subvolumes=["sv00", "sv01"])
         self.volume.start()
         self.addCleanup(self.volume.kill)
         for number in range(3):
