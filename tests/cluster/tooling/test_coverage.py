@@ -3,6 +3,7 @@
 plant.py applies one bug at a time as a patch, runs the tests that cover the changed line, and reports whether
 one of them fails.
 """
+import collections
 import difflib
 import os
 import pathlib
@@ -19,6 +20,7 @@ int fits(int n) { return n <= LIMIT; }
 int twice(int n) { return n * 2; }
 int unused(int n) { return n + 1; }
 """
+Bug = collections.namedtuple("Bug", "old new")  # It replaces the text `old` in RULES.
 EMPTY = "int main(void) { return 0; }\n"
 # The tiny product. Its unit test calls fits(), its only cluster test calls twice(), and none calls unused().
 FILES = {
@@ -50,7 +52,7 @@ class Coverage(unittest.TestCase):
                            **options)
 
     def plant(self, exit_status=0, **bugs):
-        """Runs plant.py with one patch per bug. A bug is a pair: some text of RULES, and its replacement."""
+        """Runs plant.py with one patch per bug. Each keyword names a Bug and its patch file."""
         for name, (old, new) in bugs.items():
             patch = difflib.unified_diff(RULES.splitlines(True), RULES.replace(old, new).splitlines(True),
                                          "a/common/rules.c", "b/common/rules.c")
@@ -58,8 +60,10 @@ class Coverage(unittest.TestCase):
         return self.run_in_tree(sys.executable, "-B", "tests/coverage/plant.py", *bugs,
                                 exit_status=exit_status)
 
-    def test_the_report_and_a_sample(self):
-        self.assertIn("Run 'make coverage' first", self.plant(exit_status=FAILURE, limit=("3", "4")).stderr)
+    def test_the_report_has_the_known_figures_and_planted_bugs_are_judged(self):
+        # plant.py needs the coverage data.
+        refusal = self.plant(limit=Bug(old="3", new="4"), exit_status=FAILURE)
+        self.assertIn("Run 'make coverage' first", refusal.stderr)
 
         # The report has the known figures: 2 of the 3 lines in rules.c run, and so does the master's main().
         report = self.run_in_tree("make", "coverage").stdout
@@ -69,8 +73,10 @@ class Coverage(unittest.TestCase):
 
         # Each planted bug is reported as caught or missed, and the source is restored afterwards.
         # `weak` is missed because 2 + 2 equals 2 * 2, and `unrun` because no test calls unused().
-        planted = self.plant(limit=("3", "4"), wiring=("* 2", "* 3"), weak=("* 2", "+ 2"),
-                             unrun=("+ 1", "- 1"))
+        planted = self.plant(limit=Bug(old="3", new="4"),
+                             wiring=Bug(old="* 2", new="* 3"),
+                             weak=Bug(old="* 2", new="+ 2"),
+                             unrun=Bug(old="+ 1", new="- 1"))
         self.assertEqual(planted.stdout.splitlines(), [
             "Building the programs and the tests.",
             "limit: common/rules.c:1 is caught by unit/common_rules",
@@ -82,13 +88,19 @@ class Coverage(unittest.TestCase):
             "The first tier caught 2 of 4 bugs."])
         self.assertEqual((self.tree / "common/rules.c").read_text(), RULES)
 
-    def test_an_unusable_patch_is_explained(self):
-        self.assertIn("contains no change", self.plant(exit_status=FAILURE, empty=("3", "3")).stderr)
+    def test_an_empty_patch_is_refused(self):
+        refusal = self.plant(empty=Bug(old="3", new="3"), exit_status=FAILURE)
 
+        self.assertIn("contains no change", refusal.stderr)
+
+    def test_a_patch_that_does_not_fit_the_source_is_explained(self):
         (self.tree / "common/rules.c").write_text(RULES.replace("3", "4"))
-        self.assertIn("has that change already",
-                      self.plant(exit_status=FAILURE, not_undone=("3", "4")).stderr)
-        self.assertIn("does not apply", self.plant(exit_status=FAILURE, outdated=("3", "5")).stderr)
+
+        refusal = self.plant(not_undone=Bug(old="3", new="4"), exit_status=FAILURE)
+        self.assertIn("has that change already", refusal.stderr)
+
+        refusal = self.plant(outdated=Bug(old="3", new="5"), exit_status=FAILURE)
+        self.assertIn("does not apply", refusal.stderr)
 
     def test_a_broken_test_or_build_catches_nothing(self):
         # This unit test fails even without a bug, because fits(1) is true.
@@ -96,5 +108,10 @@ class Coverage(unittest.TestCase):
         coverage = self.run_in_tree("make", "coverage", exit_status=FAILURE)
         self.assertIn("tests failed: unit/common_rules", coverage.stderr)
 
-        self.assertIn("caught 0 of 1", self.plant(boundary=("<=", "<")).stdout)
-        self.assertIn("the build failed", self.plant(exit_status=FAILURE, syntax=("+ 1", "+")).stderr)
+        # Its failure does not count as catching a bug.
+        planted = self.plant(boundary=Bug(old="<=", new="<"))
+        self.assertIn("caught 0 of 1", planted.stdout)
+
+        # Nor does a compiler error.
+        refusal = self.plant(syntax=Bug(old="+ 1", new="+"), exit_status=FAILURE)
+        self.assertIn("the build failed", refusal.stderr)

@@ -19,21 +19,35 @@ class Commands(unittest.TestCase):
         self.assertEqual(finished.json(), [1])
         self.assertEqual(finished.stderr, "complaint\n")
 
-    def test_only_the_expected_exit_status_passes(self):
-        # FAILURE accepts any exit status but 0. Only ANY also accepts death by a signal ("kill $$").
-        for script, expected in ("exit 2", 2), ("exit 2", (0, 2)), ("exit 2", FAILURE), ("kill $$", ANY):
-            run_command("sh", "-c", script, exit_status=expected)
+    def test_an_expected_exit_status_passes(self):
+        run_command("sh", "-c", "exit 2", exit_status=2)
+        run_command("sh", "-c", "exit 2", exit_status=(0, 2))
+        run_command("sh", "-c", "exit 2", exit_status=FAILURE)
+        run_command("sh", "-c", "kill $$", exit_status=ANY)
 
-        for script, expected in ("exit 2", 0), ("exit 0", FAILURE), ("kill $$", FAILURE):
-            with self.assertRaisesRegex(AssertionError, "expected exit status"):
-                run_command("sh", "-c", script, exit_status=expected)
+    def test_an_unexpected_exit_status_fails(self):
+        with self.assertRaisesRegex(AssertionError, "expected exit status"):
+            run_command("sh", "-c", "exit 2", exit_status=0)
+
+        with self.assertRaisesRegex(AssertionError, "expected exit status"):
+            run_command("sh", "-c", "exit 0", exit_status=FAILURE)
+
+        # FAILURE does not include death by a signal.
+        with self.assertRaisesRegex(AssertionError, "expected exit status"):
+            run_command("sh", "-c", "kill $$", exit_status=FAILURE)
 
     def test_a_sanitizers_report_fails_whatever_status_is_expected(self):
-        # A real process with such a report would also make the runner fail this test.
-        for status, errors in (SANITIZER_STATUS, b""), (0, b"a.c:1: runtime error: overflow"):
-            process = types.SimpleNamespace(returncode=status, stdout=b"", stderr=errors)
-            with mock.patch("subprocess.run", return_value=process):
-                self.assertRaisesRegex(AssertionError, "a sanitizer", run_command, "true", exit_status=ANY)
+        # The processes are mocks, because a real report would also make the runner fail this test.
+        processes = {
+            "its exit status": types.SimpleNamespace(returncode=SANITIZER_STATUS, stdout=b"", stderr=b""),
+            "its message": types.SimpleNamespace(returncode=0, stdout=b"",
+                                                 stderr=b"a.c:1: runtime error: overflow"),
+        }
+
+        for name, process in processes.items():
+            with self.subTest(name), mock.patch("subprocess.run", return_value=process):
+                with self.assertRaisesRegex(AssertionError, "a sanitizer"):
+                    run_command("true", exit_status=ANY)
 
     def test_variables_are_added_and_removed(self):
         finished = run_command("/usr/bin/env", env={"KEPT": "1", "GONE": "2"},
@@ -55,13 +69,17 @@ class Waits(unittest.TestCase):
 
     def test_a_log_must_have_the_text_often_enough(self):
         server = types.SimpleNamespace(log_text=lambda: "try 1\ntry 2\n")
-        wait_for_log(server, "try", count=2)
-        wait_for_log(server, re.compile(r"try \d"))
 
-        # The log has "try" only twice, and a string is literal text, so "." is no wildcard.
-        for expected, count in ("try", 3), ("try .", 1):
-            with self.assertRaisesRegex(AssertionError, "The log ends with:\ntry 1"):
-                wait_for_log(server, expected, count=count, within=0)
+        wait_for_log(server, "try", count=2)
+        with self.assertRaisesRegex(AssertionError, "The log ends with:\ntry 1"):
+            wait_for_log(server, "try", count=3, within=0)
+
+    def test_only_a_compiled_pattern_has_wildcards(self):
+        server = types.SimpleNamespace(log_text=lambda: "try 1\ntry 2\n")
+
+        wait_for_log(server, re.compile(r"try \d"))
+        with self.assertRaisesRegex(AssertionError, "The log ends with:\ntry 1"):
+            wait_for_log(server, "try .", within=0)
 
 
 class Relays(unittest.TestCase):

@@ -1,4 +1,5 @@
 """tools/start.sh and tools/test.sh explain what a machine lacks, before they install or compile anything."""
+import collections
 import os
 import pathlib
 import pty
@@ -12,14 +13,23 @@ from harness import ROOT
 SCRIPTS = ("tools/start.sh", "tools/test.sh", "tools/deps.sh", "tools/internal/check-machine.sh",
            "tools/internal/check-requirements.sh", "tools/internal/build.sh",
            "tools/internal/make-with-progress.sh")
-# Each row has the system, the processor, the bits of a long, the version of glibc, and the message.
-UNSUPPORTED = [
-    ("Darwin", "arm64", 64, None, "needs Linux, and this system is Darwin.\nRun it in a container"),
-    ("Linux", "x86_64", 64, None, "such as musl.\nRun it in a container"),
-    ("Linux", "armv7l", 32, "2.36", "has 32 bits.\nInstall a 64-bit system"),
-    ("Linux", "aarch64", 32, "2.36", "has 32 bits.\nThe kernel has 64 bits"),
-    ("Linux", "x86_64", 64, "2.31", "older than Debian 12 and Ubuntu 22.04.\nRun it in a container"),
-]
+
+# `bits` is the size of a long. A `glibc` of None means another C library.
+Machine = collections.namedtuple("Machine", "system processor bits glibc")
+
+SUPPORTED = Machine("Linux", "x86_64", bits=64, glibc="2.35")
+UNSUPPORTED = {
+    "macOS": (Machine("Darwin", "arm64", bits=64, glibc=None),
+              "needs Linux, and this system is Darwin.\nRun it in a container"),
+    "another C library": (Machine("Linux", "x86_64", bits=64, glibc=None),
+                          "such as musl.\nRun it in a container"),
+    "a 32-bit kernel": (Machine("Linux", "armv7l", bits=32, glibc="2.36"),
+                        "has 32 bits.\nInstall a 64-bit system"),
+    "a 32-bit system on a 64-bit kernel": (Machine("Linux", "aarch64", bits=32, glibc="2.36"),
+                                           "has 32 bits.\nThe kernel has 64 bits"),
+    "an old glibc": (Machine("Linux", "x86_64", bits=64, glibc="2.31"),
+                     "older than Debian 12 and Ubuntu 22.04.\nRun it in a container"),
+}
 
 
 class OtherSystems(unittest.TestCase):
@@ -34,7 +44,7 @@ class OtherSystems(unittest.TestCase):
 
         (self.top / "path").mkdir()
         self.provide("dirname", "readlink", "tr")
-        self.pretend("Linux", "x86_64", 64, "2.35")
+        self.pretend(SUPPORTED)
 
     def provide(self, *names):
         """Puts these real programs on the scripts' PATH."""
@@ -46,21 +56,21 @@ class OtherSystems(unittest.TestCase):
         (self.top / "path" / name).write_text("#!/bin/sh\n" + script)
         (self.top / "path" / name).chmod(0o755)
 
-    def pretend(self, system, processor, bits, glibc):
-        """Fakes uname and getconf. A `glibc` of None means another C library."""
-        version = f"echo glibc {glibc}" if glibc else "false"
-        self.fake("uname", f"if [ $1 = -s ]; then echo {system}; else echo {processor}; fi")
-        self.fake("getconf", f"if [ $1 = LONG_BIT ]; then echo {bits}; else {version}; fi")
+    def pretend(self, machine):
+        """Fakes uname and getconf, so that they describe this Machine."""
+        version = f"echo glibc {machine.glibc}" if machine.glibc else "false"
+        self.fake("uname", f"if [ $1 = -s ]; then echo {machine.system}; else echo {machine.processor}; fi")
+        self.fake("getconf", f"if [ $1 = LONG_BIT ]; then echo {machine.bits}; else {version}; fi")
 
     def run_in_sandbox(self, *argv, **options):
         return run_command(*argv, cwd=self.top, env={"PATH": f"{self.top}/path"}, **options)
 
     def test_an_unsupported_system_is_told_what_works(self):
-        self.fake("apt-get", "echo installing")
-        for *machine, message in UNSUPPORTED:
-            self.pretend(*machine)
+        self.fake("apt-get", "echo installing")  # An attempt to install would show in the output.
+        for name, (machine, message) in UNSUPPORTED.items():
+            self.pretend(machine)
             for script in "tools/start.sh", "tools/test.sh", "tools/deps.sh":
-                with self.subTest(machine=machine, script=script):
+                with self.subTest(name, script=script):
                     refusal = self.run_in_sandbox(script, exit_status=1)
                     self.assertIn(message, refusal.stderr)
                     self.assertEqual(refusal.stdout, "")
@@ -89,7 +99,9 @@ class OtherSystems(unittest.TestCase):
         self.provide("make", "grep", "nproc", "echo")
         (self.top / "tools/deps.sh").write_text("#!/bin/sh\n")
         (self.top / "Makefile").write_text('all: a b\na b:\n\t@echo "  CC   $@.c"\n')
-        self.assertNotIn("Compiling", self.run_in_sandbox("tools/internal/build.sh").stdout)
+
+        piped = self.run_in_sandbox("tools/internal/build.sh")
+        self.assertNotIn("Compiling", piped.stdout)
 
         screen, terminal = pty.openpty()
         with open(screen, "rb") as shown:
@@ -103,6 +115,7 @@ class OtherSystems(unittest.TestCase):
         self.provide("git")
         shutil.copy(f"{ROOT}/.gitattributes", self.top)
 
+        # With core.autocrlf, git writes CRLF unless .gitattributes forbids it.
         self.run_in_sandbox("git", "init")
         self.run_in_sandbox("git", "add", ".gitattributes", "tools")
         self.run_in_sandbox("git", "-c", "core.autocrlf=true", "checkout-index", "-a", "--prefix=clone/")

@@ -43,7 +43,7 @@ class ExamplesTest(ClusterTest):
         self.assertEqual([re.sub(varying, "?", line) for line in printed],
                          [re.sub(varying, "?", line) for line in expected], finished)
 
-    def test_native_api(self):
+    def test_the_examples_of_the_native_api_print_what_the_page_shows(self):
         cluster = self.new_cluster(master_options=["--overwrite"])
         # These are the page's blocks in order. `keys`, `sizes` and `versions` are the output of the block
         # before them.
@@ -52,31 +52,40 @@ class ExamplesTest(ClusterTest):
         read_copy = "curl -L localhost:3000/notes/b.txt"
         spare = f"127.0.0.1:{cluster.new_volume().port}"
 
-        # Each example must print the text beside it. The 13-digit numbers vary from run to run.
-        for script, shown in (
-                (basics.replace("-X DELETE", "-X DELETE -w ' %{http_code}'"), "hello 204"),
-                (copy + read_copy, "hello"),
-                ("curl -L -X PUT -d mine -H 'If-None-Match: *' localhost:3000/notes/a.txt",
-                 "a precondition of the request is not met"),
-                ("curl -L -r 0-3 localhost:3000/notes/a.txt", "hell"),
-                ("curl 'localhost:3000/notes/a.txt?relay'", "hello"),
-                (unlink, '{"next":"","keys":["/notes/b.txt"]}'),
-                (read_copy, "hello"),
-                (list_keys, keys),
-                ("curl -L -X PUT -d old localhost:3000/notes/2025/c.txt\n" + list_sizes, sizes),
-                ("larder bucket photos --create --versioning on\n"
-                 "curl -L -X PUT -d cat localhost:3000/photos/cat.jpg\n" + list_versions, versions),
-                (add_volume.replace("localhost:3010", spare), "the volume is added")):
-            self.assert_prints(cluster, script, shown, varying=r"\b\d{13}")
+        def check(script, prints):
+            """Runs one example, which builds on the earlier ones. Numbers of 13 digits vary between runs."""
+            self.assert_prints(cluster, script, prints, varying=r"\b\d{13}")
             cluster.wait_idle()
 
-    def test_bench(self):
+        # An object is written, read and deleted. The added option prints the status of the DELETE.
+        check(basics.replace("-X DELETE", "-X DELETE -w ' %{http_code}'"), prints="hello 204")
+        check(copy + read_copy, prints="hello")
+
+        # These are a conditional PUT, a range, and a read that the master relays.
+        check("curl -L -X PUT -d mine -H 'If-None-Match: *' localhost:3000/notes/a.txt",
+              prints="a precondition of the request is not met")
+        check("curl -L -r 0-3 localhost:3000/notes/a.txt", prints="hell")
+        check("curl 'localhost:3000/notes/a.txt?relay'", prints="hello")
+
+        # The copy is readable again after the example that unlinks it.
+        check(unlink, prints='{"next":"","keys":["/notes/b.txt"]}')
+        check(read_copy, prints="hello")
+
+        # The last two listings need objects that the page does not create.
+        check(list_keys, prints=keys)
+        check("curl -L -X PUT -d old localhost:3000/notes/2025/c.txt\n" + list_sizes, prints=sizes)
+        check("larder bucket photos --create --versioning on\n"
+              "curl -L -X PUT -d cat localhost:3000/photos/cat.jpg\n" + list_versions, prints=versions)
+
+        check(add_volume.replace("localhost:3010", spare), prints="the volume is added")
+
+    def test_the_benchmark_prints_its_report_and_leaves_no_objects(self):
         cluster = self.new_cluster(volumes=1)
         [example] = examples("larder-sizing.7.md")
         self.assert_prints(cluster, example, BENCH_REPORT, varying=r"\d+\.\d+|:\d+")
         self.assertEqual(cluster.list("/")["keys"], [])  # The benchmark has deleted its objects.
 
-    def test_move_from_minikeyvalue_and_replace_nginx(self):
+    def test_larder_takes_over_from_minikeyvalue_and_nginx(self):
         cluster = self.new_cluster(replicas=2, nginx=True, start=False)
         for volume in cluster.volumes:
             volume.start()

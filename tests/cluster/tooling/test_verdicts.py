@@ -1,4 +1,7 @@
-"""The runners count skipped tests, CI refuses unexpected skips, and the tiers choose the right tests."""
+"""The runners count skipped tests, CI refuses unexpected skips, and the tiers choose the right tests.
+
+The first tier is the quick tests that `make check` runs. The second tier is what CI runs in addition.
+"""
 import json
 import os
 import pathlib
@@ -42,11 +45,17 @@ def run_isolated(*argv, variables=None, **options):
     return run_command(*argv, env={"PATH": os.environ["PATH"]}, variables=variables, **options)
 
 
+def passed_files(report):
+    return re.findall(r"(?m)^ok   (\S+):", report)
+
+
 def last_line(text):
     return text.splitlines()[-1]
 
 
 class Verdicts(unittest.TestCase):
+    """Each test has the directory self.suite, with a runner and SAMPLE as feature/test_sample.py."""
+
     def setUp(self):
         self.suite = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()), "sample")
         (self.suite / "feature").mkdir(parents=True)
@@ -86,20 +95,27 @@ class Verdicts(unittest.TestCase):
         for target in "check", "test", "tests":
             self.assertIn("tools/test.sh", run_isolated("make", "-n", "-C", ROOT, target).stdout)
 
-    def test_only_an_unexpected_skip_fails_and_only_in_ci(self):
+    def list_skips(self, **options):
         skips = self.suite / "skips"
         skips.write_text("1 in a: runs in `make soak`\n2 in b: needs root\n3 in c: needs root\n")
-        command = ROOT + "/tools/internal/list-skips.sh", skips
+        return run_isolated(ROOT + "/tools/internal/list-skips.sh", skips, **options)
+
+    def test_skips_are_only_listed_outside_ci_or_if_they_are_expected(self):
         listed = "These tests were skipped:\n  1 in a: runs in `make soak`\n  5 in b, c: needs root\n"
+        cases = {"outside CI": {}, "expected in CI": {"CI": "true", "EXPECTED_SKIPS": "needs root"}}
 
-        for variables in {}, {"CI": "true", "EXPECTED_SKIPS": "needs root"}:
-            finished = run_isolated(*command, variables=variables)
-            self.assertEqual((finished.stdout, finished.stderr), (listed, ""))
+        for name, variables in cases.items():
+            with self.subTest(name):
+                finished = self.list_skips(variables=variables)
+                self.assertEqual(finished.stdout, listed)
+                self.assertEqual(finished.stderr, "")
 
-        # In CI, a skip is expected if it begins with "runs in", or matches EXPECTED_SKIPS. The unexpected one
-        # follows the three lines of the list and the line of the verdict.
-        refusal = run_isolated(*command, variables={"CI": "true", "EXPECTED_SKIPS": "in b:"}, exit_status=1)
-        self.assertEqual(refusal.stdout.splitlines()[4:], ["  3 in c: needs root"])
+    def test_an_unexpected_skip_fails_in_ci(self):
+        """A skip is expected if it begins with "runs in", or matches EXPECTED_SKIPS."""
+        refusal = self.list_skips(variables={"CI": "true", "EXPECTED_SKIPS": "in b:"}, exit_status=1)
+
+        _heading, _soak_skips, _root_skips, _verdict, *unexpected = refusal.stdout.splitlines()
+        self.assertEqual(unexpected, ["  3 in c: needs root"])
 
     def test_every_folder_needs_a_test_in_the_first_tier(self):
         # quick.txt lists the tests of the first tier.
@@ -115,11 +131,14 @@ class Verdicts(unittest.TestCase):
         for name in "abcd":
             (self.suite / f"test_{name}.py").write_text(SAMPLE)
 
-        first, second = (re.findall(r"(?m)^ok   (\w+):", self.run_suite("--part", part).stdout)
-                         for part in ("1/2", "2/2"))
+        first = passed_files(self.run_suite("--part", "1/2").stdout)
+        second = passed_files(self.run_suite("--part", "2/2").stdout)
 
-        self.assertEqual((len(first), len(second)), (3, 2))
+        self.assertEqual(len(first), 3)
+        self.assertEqual(len(second), 2)
         self.assertCountEqual(first + second, ["test_a", "test_b", "test_c", "test_d", "test_sample"])
+
+    def test_a_part_beyond_the_last_is_refused(self):
         self.run_suite("--part", "3/2", exit_status=2)
 
     def test_the_workflow_runs_every_step(self):
@@ -130,8 +149,12 @@ class Verdicts(unittest.TestCase):
         jobs = json.loads(re.search(r"(?s)\|\| '(\[.*?\])'", workflow)[1])
 
         # The workflow's jobs name exactly the steps in the script's help.
-        self.assertEqual({word for job in jobs for word in job.partition(" --part")[0].split()},
-                         set(" ".join(steps).split()))
+        steps_in_workflow = set()
+        for job in jobs:
+            names, _, _part = job.partition(" --part")
+            steps_in_workflow.update(names.split())
+        self.assertEqual(steps_in_workflow, set(" ".join(steps).split()))
+
         # No part of the cluster suite is left out.
         parts = [job for job in jobs if "cluster" in job.split()]
         self.assertEqual(parts, [f"cluster --part {n + 1}/{len(parts)}" for n in range(len(parts))])
@@ -169,7 +192,7 @@ class SharedLists(unittest.TestCase):
         """Runs the tests one at a time, and returns their names in that order."""
         finished = run_isolated(sys.executable, "-B", self.suite / "main.py", *names,
                                 variables={"CLUSTER_JOBS": "1"})
-        return re.findall(r"(?m)^ok   (\S+):", finished.stdout)
+        return passed_files(finished.stdout)
 
     def test_ci_runs_each_listed_test_once(self):
         (self.top / "ci.txt").write_text(
