@@ -52,14 +52,17 @@ class GroupFormTest(ClusterTest):
         self.save("guarded", members="bob")
 
         # Other users may neither see nor change a group.
-        for user, status in ((User(self.console, "adam", "adam-secret"), 403),
-                             (User(self.console, "cy", "their-secret"), 403), (User(self.console), 401)):
-            self.assertNotIn("bob", text_of(self.expect(user.get("/group?name=guarded"), status)))
+        administrator = User(self.console, "adam", "adam-secret")
+        ordinary_user = User(self.console, "cy", "their-secret")
+        not_signed_in = User(self.console)
+        for user, status in ((administrator, 403), (ordinary_user, 403), (not_signed_in, 401)):
+            page = self.expect(user.get("/group?name=guarded"), status)
+            self.assertNotIn("bob", text_of(page))
             self.expect(user.post("/group", name="mine"), status)
             self.expect(user.post("/group?remove&was-members=bob", name="guarded"), status)
 
         # Neither a wrong token, nor another origin, nor a GET changes anything.
-        self.save("mine", 403, token="0" * 64)
+        self.save("mine", token="0" * 64, expected=403)
         self.expect(self.root.post("/group", {"Origin": self.cluster.url}, name="mine"), 403)
         self.expect(self.root.get("/group?name=guarded&remove&was-members=bob"), 200)
         self.expect(self.root.get("/group?name=mine"), 404)
@@ -82,19 +85,28 @@ class GroupFormTest(ClusterTest):
 
     def test_a_refused_form_changes_nothing(self):
         self.save("taken")
-        # "eve" does not exist, and "adam" is in the credentials file. With "was_status", the form edits a
-        # group, which must exist.
-        for name, fields, status, words in (("taken", {"members": "ann"}, 409, "already exists"),
-                                            ("a b", {}, 409, "without spaces"),
-                                            ("", {}, 409, "name"),
-                                            ("new", {"members": "ann,<i>eve"}, 409, "'<i>eve'"),
-                                            ("new", {"members": "adam"}, 409, "'adam'"),
-                                            ("new", {"members": ",,"}, 409, "no access key"),
-                                            ("new", {"policies": "lost"}, 409, "'lost'"),
-                                            ("new", {"was_status": "enabled"}, 409, "'new'"),
-                                            ("new", {"status": "off"}, 400, "enabled or disabled"),
-                                            ("new", {"members": "a\0"}, 400, "NUL")):
-            self.assertIn(words, text_of(self.save(name, status, **fields)))
+
+        def assert_refused(name, *, because, expected=409, **fields):
+            refusal = self.save(name, expected=expected, **fields)
+            self.assertIn(because, text_of(refusal))
+
+        # The name must be new and valid.
+        assert_refused("taken", members="ann", because="already exists")
+        assert_refused("a b", because="without spaces")
+        assert_refused("", because="name")
+
+        # Members and policies must exist. "adam" cannot be a member, because he is in the credentials file.
+        assert_refused("new", members="ann,<i>eve", because="'<i>eve'")
+        assert_refused("new", members="adam", because="'adam'")
+        assert_refused("new", members=",,", because="no access key")
+        assert_refused("new", policies="lost", because="'lost'")
+
+        # With "was_status", the form edits a group, which must exist.
+        assert_refused("new", was_status="enabled", because="'new'")
+
+        # These fields are malformed.
+        assert_refused("new", status="off", expected=400, because="enabled or disabled")
+        assert_refused("new", members="a\0", expected=400, because="NUL")
 
         groups = self.listed_groups()
         self.assertEqual(groups["taken"], Group(members="none", policies="none"))
@@ -117,7 +129,7 @@ class GroupFormTest(ClusterTest):
         self.assertEqual(self.listed_groups()["shared"], merged)
 
         # A removal is refused unless its form showed all the current members.
-        self.save("shared", 409, remove="", was_members="bob")
+        self.save("shared", remove="", was_members="bob", expected=409)
         self.assertEqual(self.listed_groups()["shared"], merged)
         self.save("shared", remove="", was_members="bob,cy")
         self.assertNotIn("shared", self.listed_groups())

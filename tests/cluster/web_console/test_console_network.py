@@ -4,7 +4,6 @@ import pathlib
 import select
 import socket
 import subprocess
-import time
 
 from access import file_with
 from certificates import Authority
@@ -15,6 +14,8 @@ from waiting import wait_for
 
 MIB = 1 << 20
 UNFINISHED_MAX = 32  # Of the tests' 100 large unfinished requests, the console may keep this many.
+CONNECTIONS_MAX = 512
+# This request lacks the empty line that would end its headers.
 GET = b"GET /console.css HTTP/1.1\r\nHost: localhost\r\n"
 # This prefix runs a command in a new network namespace that has the address 192.0.2.1.
 ISOLATED = [*UNSHARE, "-n", "sh", "-ec",
@@ -30,49 +31,66 @@ def is_closed(connection, seconds=0):
 class NetworkTest(ClusterTest):
     OPTIONS = {"volumes": 1, "subvolumes": 1}
 
-    def test_the_limits_of_a_request(self):
+    def test_headers_are_limited_to_64_kib(self):
         console = self.enterContext(Console(self.cluster))
-        # The headers may have 64 KiB, and the body 1 MiB.
-        for size, status in ((60_000, 200), (66_000, 400)):
-            self.expect(raw(console.port, GET + b"Cookie: " + b"x" * size + b"\r\n\r\n"), status)
-        self.expect(raw(console.port, b"PUT /upload HTTP/1.1\r\nContent-Length: %d\r\n\r\n" % (MIB + 1)), 413)
+
+        self.expect(raw(console.port, GET + b"Cookie: " + b"x" * 60_000 + b"\r\n\r\n"), 200)
+        self.expect(raw(console.port, GET + b"Cookie: " + b"x" * 66_000 + b"\r\n\r\n"), 400)
+
+    def test_a_body_is_limited_to_1_mib(self):
+        console = self.enterContext(Console(self.cluster))
+        head = b"PUT /upload HTTP/1.1\r\nContent-Length: %d\r\n\r\n" % (MIB + 1)
+
+        self.expect(raw(console.port, head), 413)
 
     def test_unfinished_requests_take_limited_memory(self):
         console = self.enterContext(Console(self.cluster, "--login"))
-        piece = b"PUT /upload HTTP/1.1\r\nContent-Length: %d\r\n\r\n" % MIB + bytes(MIB - 1)
-        # One request lacks the last byte of its body, and the other the empty line after its headers.
-        for unfinished in (piece, GET + b"a:\r\n" * 20_000):
-            senders = [self.enterContext(Raw(console.port)).send(unfinished) for _ in range(100)]
+        without_last_byte = b"PUT /upload HTTP/1.1\r\nContent-Length: %d\r\n\r\n" % MIB + bytes(MIB - 1)
+        without_end_of_headers = GET + b"a:\r\n" * 20_000
+
+        for unfinished in without_last_byte, without_end_of_headers:
+            senders = []
+            for _ in range(100):
+                sender = self.enterContext(Raw(console.port))
+                sender.send(unfinished)
+                senders.append(sender)
             # The deadline is shorter than the timeout for a request, which would close them all anyway.
             wait_for("most are closed",
                      lambda senders=senders: sum(map(is_closed, senders)) >= 100 - UNFINISHED_MAX,
                      within=8 * SLOW)
             self.expect(console.get(), 200)
+
         if not SANITIZED:
             self.assertLess(console.peak_memory(), 100 * MIB)
 
     def test_idle_and_slow_clients_are_disconnected(self):
         console = self.enterContext(Console(self.cluster, "--login"))
 
-        # The console keeps 512 connections, so the oldest idle ones make way for new ones.
-        idle = [self.enterContext(Raw(console.port)) for _ in range(520)]
+        # The oldest idle connections make way for new ones.
+        excess = 8
+        idle = [self.enterContext(Raw(console.port)) for _ in range(CONNECTIONS_MAX + excess)]
         self.expect(console.get(), 200)
-        self.assertTrue(all(is_closed(connection, 1) for connection in idle[:8]))
-        self.assertFalse(is_closed(idle[-1]))
+        for connection in idle[:excess]:
+            self.assertTrue(is_closed(connection, seconds=1))
+        newest = idle[-1]
+        self.assertFalse(is_closed(newest))
+
+        def send_a_byte_and_check():
+            newest.send(b"x")
+            return is_closed(newest, seconds=0.5)
 
         # A client that keeps sending single bytes is disconnected too, because a request has ten seconds.
-        slow = idle[-1].send(GET + b"Cookie: ")
-        deadline = time.monotonic() + 20 * SLOW
-        while not is_closed(slow.send(b"x"), 0.5):
-            self.assertLess(time.monotonic(), deadline)
+        newest.send(GET + b"Cookie: ")
+        wait_for("the slow client is disconnected", send_a_byte_and_check, within=20 * SLOW)
 
-    def test_another_address_and_readiness(self):
+    def test_a_console_on_a_network_address_reports_readiness_and_serves_only_https(self):
         if run_command(*ISOLATED, "true", exit_status=ANY).exit_status:
             self.skipTest("this user cannot create a network namespace")
 
         authority = Authority()
         # One file has both the certificate and its TLS key. The socket stands in for systemd.
-        both = file_with("".join(pathlib.Path(path).read_text() for path in authority.issue("IP:192.0.2.1")))
+        cert, key = authority.issue("IP:192.0.2.1")
+        both = file_with(pathlib.Path(cert).read_text() + pathlib.Path(key).read_text())
         manager = self.enterContext(socket.socket(socket.AF_UNIX, socket.SOCK_DGRAM))
         manager.bind(self.cluster.path("notify"))
         manager.settimeout(30 * SLOW)

@@ -52,30 +52,35 @@ class PageTest(TeamCase):
         return fetch("GET", f"{self.console.url}/download?key={self.folder}a", None,
                      self.user.cookie | headers)
 
-    def test_ranges(self):
+    def test_one_range_is_served_and_anything_else_gets_the_whole_object(self):
         self.put({"a": b"012345"})
-        # Several ranges, or an invalid range, get the whole object.
-        for wanted, status, content_range, body in (("2-", 206, "bytes 2-5/6", b"2345"),
-                                                    ("0-", 206, "bytes 0-5/6", b"012345"),
-                                                    ("-1", 206, "bytes 5-5/6", b"5"),
-                                                    ("6-", 416, "bytes */6", b""),
-                                                    ("0-1,3-4", 200, None, b"012345"),
-                                                    ("x", 200, None, b"012345")):
+
+        def assert_range(wanted, status, content_range, body):
             response = self.expect(self.download({"Range": "bytes=" + wanted}), status)
-            self.assertEqual((response.headers.get("content-range"), response.body), (content_range, body))
+            self.assertEqual(response.headers.get("content-range"), content_range)
+            self.assertEqual(response.body, body)
+
+        assert_range("2-", status=206, content_range="bytes 2-5/6", body=b"2345")
+        assert_range("0-", status=206, content_range="bytes 0-5/6", body=b"012345")
+        assert_range("-1", status=206, content_range="bytes 5-5/6", body=b"5")
+        assert_range("6-", status=416, content_range="bytes */6", body=b"")
+        assert_range("0-1,3-4", status=200, content_range=None, body=b"012345")
+        assert_range("x", status=200, content_range=None, body=b"012345")
 
     def test_a_range_never_continues_another_version(self):
-        self.put({"a": b"old"}, {"Content-Type": "video/mp4"})
+        self.put({"a": b"old"}, headers={"Content-Type": "video/mp4"})
         etag = self.download({}).headers["etag"]
         page = self.user.get(f"/object?key={self.folder}a").body.decode()
-        source = html.unescape(re.search(r"<video[^>]* src='([^']*)'", page)[1])
+        video_url = html.unescape(re.search(r"<video[^>]* src='([^']*)'", page)[1])
         self.assertEqual(self.download({"Range": "bytes=1-", "If-Range": etag}).body, b"ld")
-        self.assertEqual(self.user.get(source).body, b"old")
+        self.assertEqual(self.user.get(video_url).body, b"old")
 
-        self.put({"a": b"new"}, {"Content-Type": "video/mp4"})
+        self.put({"a": b"new"}, headers={"Content-Type": "video/mp4"})
+
+        # A resumed download starts again or fails, and the video on the old page fails.
         self.assertEqual(self.download({"Range": "bytes=1-", "If-Range": etag}).body, b"new")
         self.expect(self.download({"Range": "bytes=1-", "If-Match": etag}), 412)
-        self.expect(self.user.get(source), 412)
+        self.expect(self.user.get(video_url), 412)
 
     def test_a_missing_object_leads_to_its_folder(self):
         page = self.expect(self.user.get(f"/object?key={self.folder}absent"), 404)
@@ -99,9 +104,13 @@ class PageTest(TeamCase):
             return html.unescape(re.search(r"name=next value='([^']*)'", form.body.decode())[1])
 
         search = "/keys?prefix=/team/%C3%A9'/&filter=a"
-        for requested, shown in (search, search), ("/download?key=/team/a", "/object?key=/team/a"):
-            again = self.sign_in("wrong", next_page_of(self.console.get(requested)))
-            self.assertEqual(self.sign_in("team-secret", next_page_of(again)).headers["location"], shown)
+        shown_by_requested = {search: search, "/download?key=/team/a": "/object?key=/team/a"}
+        for requested, shown in shown_by_requested.items():
+            first_form = self.console.get(requested)
+            # The page is remembered even after a failed attempt.
+            second_form = self.sign_in("wrong", page=next_page_of(first_form))
+            success = self.sign_in("team-secret", page=next_page_of(second_form))
+            self.assertEqual(success.headers["location"], shown)
 
     def test_a_sign_in_never_leads_to_another_site(self):
         for page in ("//other.test", "/\\other.test", "https://other.test", "/\t/other.test",
@@ -110,9 +119,11 @@ class PageTest(TeamCase):
 
 
 class RenameTest(TeamCase):
-    def rename(self, old, new):
+    def rename(self, old, new, user=None):
+        """Renames an object of the test's folder, or a subfolder if `old` ends with a slash."""
         kind = "prefix" if old.endswith("/") else "key"
-        return self.user.post(f"/rename?{kind}={quote(self.folder + old)}", name=new)
+        user = user or self.user
+        return user.post(f"/rename?{kind}={quote(self.folder + old)}", name=new)
 
     def finish(self, response):
         """Continues a rename until its last round, and returns the last response."""
@@ -120,18 +131,19 @@ class RenameTest(TeamCase):
             response = self.user.post(action_of(response))
         return response
 
-    def before_first(self, method, action):
-        """Uses a console whose first request with this method reaches the master only after `action`."""
+    def user_with_interruption(self, before_first, action):
+        """Returns a user of another console. That console's first request with the method `before_first`
+        reaches the master only after action() has run."""
         pending = [action]
 
         def act_once(request):
-            if request.method == method and pending:
+            if request.method == before_first and pending:
                 pending.clear()
                 action()
 
         relay = self.enterContext(HttpRelay(self.cluster.master.address, before=act_once))
         console = self.enterContext(Console(self.cluster, "--login", "-m", relay.address))
-        self.user = User(console, "team", "team-secret")
+        return User(console, "team", "team-secret")
 
     def test_headers_and_tags_move(self):
         self.put({"a +%41": b"x"},
@@ -140,10 +152,11 @@ class RenameTest(TeamCase):
 
         self.assertEqual(self.contents(), {"é?&%42": b"x"})
         headers = self.s3.get(self.folder + "é?&%42").headers
-        self.assertEqual([headers[name] for name in ("content-type", "x-amz-meta-by", "x-amz-tagging-count")],
-                         ["text/csv", "ann", "1"])
+        self.assertEqual(headers["content-type"], "text/csv")
+        self.assertEqual(headers["x-amz-meta-by"], "ann")
+        self.assertEqual(headers["x-amz-tagging-count"], "1")
 
-    def test_a_multipart_object(self):
+    def test_a_multipart_object_keeps_its_content(self):
         key = self.folder + "a"
         upload, = texts(self.s3.post(key, b"", uploads=""), "UploadId")
         parts = [bytes(5 << 20), b"end"]
@@ -156,19 +169,28 @@ class RenameTest(TeamCase):
 
     def test_refusals_change_nothing(self):
         self.put({"a": b"x", "d/a": b"x"})
-        # The new name is empty, has only dots, is unchanged, ends with a slash or is too long, or a folder
-        # would move onto or into itself.
-        for old, new in (("a", ""), ("a", ".."), ("a", "a"), ("a", "b/"), ("a", "n" * 1023), ("d/", "d/"),
-                         ("d/", "d/e")):
-            self.expect(self.rename(old, new), 400)
+
+        invalid_renames = {"an empty name": ("a", ""),
+                           "only dots": ("a", ".."),
+                           "the same name": ("a", "a"),
+                           "a last slash": ("a", "b/"),
+                           "too long": ("a", "n" * 1023),
+                           "a folder onto itself": ("d/", "d/"),
+                           "a folder into itself": ("d/", "d/e")}
+        for case, (old, new) in invalid_renames.items():
+            with self.subTest(case):
+                self.expect(self.rename(old, new), 400)
         self.assertIn("A folder has this name", text_of(self.rename("a", "d")))
-        for prefix in "/", "/team/":  # Neither the whole store nor a bucket can be renamed.
+
+        # Neither the whole store, nor a bucket, nor something that does not exist can be renamed.
+        for prefix in "/", "/team/":
             self.expect(self.user.post("/rename", prefix=prefix, name="b"), 400)
         for old in "absent", "absent/":
             self.expect(self.rename(old, "b"), 404)
 
-        self.user = User(self.console, "reader", "reader-secret")
-        self.assertIn("denied access", text_of(self.rename("a", "b")))
+        reader = User(self.console, "reader", "reader-secret")
+        self.assertIn("denied access", text_of(self.rename("a", "b", user=reader)))
+
         self.assertEqual(self.contents(), {"a": b"x", "d/a": b"x"})
 
     def test_consent_covers_only_the_object_in_question(self):
@@ -185,21 +207,22 @@ class RenameTest(TeamCase):
 
     def test_a_destination_that_appears_during_the_rename_is_kept(self):
         self.put({"a": b"a"})
-        self.before_first("PUT", lambda: self.put({"b": b"theirs"}))
+        user = self.user_with_interruption(before_first="PUT", action=lambda: self.put({"b": b"theirs"}))
 
-        self.expect(self.rename("a", "b"), 409)
+        self.expect(self.rename("a", "b", user=user), 409)
         self.assertEqual(self.contents(), {"a": b"a", "b": b"theirs"})
 
     def test_a_source_that_is_replaced_during_the_rename_is_kept(self):
         self.put({"a": b"a"})
-        self.before_first("DELETE", lambda: self.put({"a": b"theirs"}))
+        user = self.user_with_interruption(before_first="DELETE", action=lambda: self.put({"a": b"theirs"}))
 
-        self.assertIn("another client has changed it", text_of(self.rename("a", "b")))
+        self.assertIn("another client has changed it", text_of(self.rename("a", "b", user=user)))
         self.assertEqual(self.contents(), {"a": b"theirs", "b": b"a"})
 
     def test_a_folder_takes_several_rounds(self):
         self.put({"d/": b"", "d/%41 +é": b"1", "d/sub/../b": b"2", "d2": b"3"})
-        self.before_first("PUT", lambda: time.sleep(3.1))  # A round ends after three seconds.
+        # A round ends after three seconds.
+        self.user = self.user_with_interruption(before_first="PUT", action=lambda: time.sleep(3.1))
 
         progress = self.expect(self.rename("d/", "e"), 200)
         self.expect(self.finish(progress), 303)
@@ -211,7 +234,9 @@ class RenameTest(TeamCase):
         question = self.expect(self.rename("d/", "e"), 409)
         self.assertEqual(self.contents(), objects)
 
-        result = text_of(self.finish(self.user.post(action_of(question))))
+        # The user agrees to the merge. "d/a" stays, because "e/a" exists.
+        first_round = self.user.post(action_of(question))
+        result = text_of(self.finish(first_round))
         self.assertIn("1 stayed", result)
         self.assertIn("new name is taken", result)
         self.assertEqual(self.contents(), {"d/a": b"1", "e/": b"", "e/a": b"3", "e/b": b"2"})

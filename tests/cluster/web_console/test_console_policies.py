@@ -52,6 +52,8 @@ def ticked(response):
 
 
 class PolicyTest(ClusterTest):
+    """The tests share a store with the buckets "team" and "other". In each, "team" has no policy at first."""
+
     OPTIONS = with_endpoint("--overwrite", "--credentials", file_with(ACCOUNTS), *SECRET,
                             volume_options=SECRET, volumes=1, subvolumes=1)
 
@@ -59,10 +61,13 @@ class PolicyTest(ClusterTest):
     def setUpClass(cls):
         super().setUpClass()
         cls.console = cls.enterClassContext(Console(cls.cluster, "--login", *SECRET))
-        cls.root, cls.owner = (User(cls.console, name, name + "-secret") for name in ("root", "owner"))
+        cls.root = User(cls.console, "root", "root-secret")
+        cls.owner = User(cls.console, "owner", "owner-secret")
         cls.s3 = endpoint_of(cls.cluster.master, account=("root", "root-secret"))
-        for path in ("/team", "/other", "/team/plan", "/team/open/a", "/team/opener", "/other/plan"):
-            cls.s3.put(path, b"text" if path.count("/") > 1 else b"")
+        for bucket in ("/team", "/other"):
+            cls.s3.put(bucket, b"")
+        for key in ("/team/plan", "/team/open/a", "/team/opener", "/other/plan"):
+            cls.s3.put(key, b"text")
 
     def setUp(self):
         self.set_policy(None)
@@ -90,86 +95,163 @@ class PolicyTest(ClusterTest):
     def allowed(self, name):
         """Returns the requests that succeed for an access key, out of a fixed set."""
         s3 = self.client(name)
-        responses = {"list": s3.get("/team"), "download": s3.get("/team/plan"),
-                     "upload": s3.put("/team/new", b"x"), "delete": s3.delete("/team/new"),
+        responses = {"list": s3.get("/team"),
+                     "download": s3.get("/team/plan"),
+                     "upload": s3.put("/team/new", b"x"),
+                     "delete": s3.delete("/team/new"),
                      "own upload": s3.put(f"/team/{name}/a", b"x"),
                      "own list": s3.get("/team", prefix=name + "/"),
-                     "other download": s3.get("/other/plan"), "other upload": s3.put("/other/new", b"x"),
-                     "other list": s3.get("/other"), "policy": s3.put("/team", CLOSED.encode(), policy=""),
+                     "other download": s3.get("/other/plan"),
+                     "other upload": s3.put("/other/new", b"x"),
+                     "other list": s3.get("/other"),
+                     "policy": s3.put("/team", CLOSED.encode(), policy=""),
                      "ACL": s3.put("/team/plan", b"", {"x-amz-acl": "public-read"}, acl="")}
-        return {what for what, response in responses.items()
-                if self.expect(response, 200, 204, 403).status < 300}
+        for response in responses.values():
+            self.expect(response, 200, 204, 403)
+        return {what for what, response in responses.items() if response.status != 403}
 
-    def test_a_buckets_policy_needs_the_same_permission_as_through_s3(self):
-        for name, action in (("getter", "Get"), ("putter", "Put"), ("deleter", "Delete")):
-            self.add_user(name, policy(f"s3:{action}BucketPolicy", "team"))
-        everything = {"Get", "Put", "Delete"}
-        for name, actions in (("root", everything), ("owner", everything), ("neighbour", set()),
-                              ("editor", set()), ("reader", set()), ("getter", {"Get"}), ("putter", {"Put"}),
-                              ("deleter", {"Delete"})):
-            user, s3 = User(self.console, name, name + "-secret"), self.client(name)
-            with self.subTest(name):
+    def signed_in(self, name):
+        return User(self.console, name, name + "-secret")
+
+    def test_reading_a_buckets_policy_needs_the_same_permission_as_through_s3(self):
+        self.set_policy(CLOSED)
+        self.add_user("getter", policy("s3:GetBucketPolicy", "team"))
+        self.add_user("only-putter", policy("s3:PutBucketPolicy", "team"))
+        self.add_user("only-deleter", policy("s3:DeleteBucketPolicy", "team"))
+        pages = (EDITOR, EDITOR + "&remove", "/bucket?prefix=/team/")
+
+        for name in ("root", "owner", "getter"):
+            with self.subTest(permitted=name):
+                self.expect(self.client(name).get("/team", policy=""), 200)
+                user = self.signed_in(name)
+                for page in pages:
+                    self.assertIn("team/secret/*", text_of(user.get(page)), page)
+
+        for name in ("neighbour", "editor", "reader", "only-putter", "only-deleter"):
+            with self.subTest(denied=name):
+                self.expect(self.client(name).get("/team", policy=""), 403)
+                user = self.signed_in(name)
+                for page in pages:
+                    self.assertNotIn("team/secret/*", text_of(user.get(page)), page)
+
+    def test_saving_a_buckets_policy_needs_the_same_permission_as_through_s3(self):
+        self.add_user("putter", policy("s3:PutBucketPolicy", "team"))
+        self.add_user("may-get", policy("s3:GetBucketPolicy", "team"))
+        self.add_user("may-delete", policy("s3:DeleteBucketPolicy", "team"))
+
+        for name in ("root", "owner", "putter"):
+            with self.subTest(permitted=name):
                 self.set_policy(CLOSED)
-                self.expect(s3.get("/team", policy=""), 200 if "Get" in actions else 403)
-                for page in (EDITOR, EDITOR + "&remove", "/bucket?prefix=/team/"):
-                    self.assertEqual("team/secret/*" in text_of(user.get(page)), "Get" in actions, page)
+                user = self.signed_in(name)
 
-                response = user.post("/bucket-policy", prefix="/team/", document=PUBLIC)
-                self.expect(response, 303 if "Put" in actions else 403)
-                self.assertEqual(self.stored_policy(), PUBLIC if "Put" in actions else CLOSED)
-                if "Put" in actions:
-                    following = self.expect(user.get(response.headers["location"]), 200)
-                    self.assertIn("was saved", text_of(following))
-                else:
-                    self.assertEqual(document_of(response), PUBLIC)
-                    self.assertRegex(text_of(response), r"Could not save the policy: \w")
-                self.expect(s3.put("/team", PUBLIC.encode(), policy=""), 204 if "Put" in actions else 403)
+                saved = self.expect(user.post("/bucket-policy", prefix="/team/", document=PUBLIC), 303)
 
+                self.assertEqual(self.stored_policy(), PUBLIC)
+                following_page = self.expect(user.get(saved.headers["location"]), 200)
+                self.assertIn("was saved", text_of(following_page))
+                self.expect(self.client(name).put("/team", PUBLIC.encode(), policy=""), 204)
+
+        for name in ("neighbour", "editor", "reader", "may-get", "may-delete"):
+            with self.subTest(denied=name):
                 self.set_policy(CLOSED)
-                response = user.post("/bucket-policy?remove", prefix="/team/")
-                self.expect(response, 303 if "Delete" in actions else 403)
-                self.assertEqual("Could not remove the policy" in text_of(response), "Delete" not in actions)
-                self.assertEqual(self.stored_policy(), None if "Delete" in actions else CLOSED)
-                self.expect(s3.delete("/team", policy=""), 204 if "Delete" in actions else 403)
+                user = self.signed_in(name)
 
-    def test_a_console_without_a_sign_in_has_the_permission_of_the_command(self):
-        for name, permitted in (("editor", False), ("owner", True)):
-            credentials = "--credentials", file_with(f"{name} {name}-secret\n")
-            with Console(self.cluster, *credentials) as console:
-                token = re.search(rb"name=token value=(\w+)", console.get(EDITOR).body)[1]
-                response = User(console).post("/bucket-policy", prefix="/team/", document=PUBLIC, token=token)
-            self.expect(response, 303 if permitted else 403)
-            self.assertEqual("Could not save the policy" in text_of(response), not permitted)
-            self.assertEqual(self.stored_policy(), PUBLIC if permitted else None)
+                refusal = self.expect(user.post("/bucket-policy", prefix="/team/", document=PUBLIC), 403)
 
-            self.cluster.run_larder("bucket", "team", "--public", "on", *credentials,
-                                    exit_status=0 if permitted else FAILURE)
+                self.assertEqual(self.stored_policy(), CLOSED)
+                self.assertEqual(document_of(refusal), PUBLIC)
+                self.assertRegex(text_of(refusal), r"Could not save the policy: \w")
+                self.expect(self.client(name).put("/team", PUBLIC.encode(), policy=""), 403)
+
+    def test_removing_a_buckets_policy_needs_the_same_permission_as_through_s3(self):
+        self.add_user("deleter", policy("s3:DeleteBucketPolicy", "team"))
+        self.add_user("can-get", policy("s3:GetBucketPolicy", "team"))
+        self.add_user("can-put", policy("s3:PutBucketPolicy", "team"))
+
+        for name in ("root", "owner", "deleter"):
+            with self.subTest(permitted=name):
+                self.set_policy(CLOSED)
+
+                removal = self.signed_in(name).post("/bucket-policy?remove", prefix="/team/")
+
+                self.expect(removal, 303)
+                self.assertNotIn("Could not remove the policy", text_of(removal))
+                self.assertIsNone(self.stored_policy())
+                self.expect(self.client(name).delete("/team", policy=""), 204)
+
+        for name in ("neighbour", "editor", "reader", "can-get", "can-put"):
+            with self.subTest(denied=name):
+                self.set_policy(CLOSED)
+
+                refusal = self.signed_in(name).post("/bucket-policy?remove", prefix="/team/")
+
+                self.expect(refusal, 403)
+                self.assertIn("Could not remove the policy", text_of(refusal))
+                self.assertEqual(self.stored_policy(), CLOSED)
+                self.expect(self.client(name).delete("/team", policy=""), 403)
+
+    def save_public_policy_without_a_sign_in(self, console_options):
+        with Console(self.cluster, *console_options) as console:
+            token = re.search(rb"name=token value=(\w+)", console.get(EDITOR).body)[1]
+            return User(console).post("/bucket-policy", prefix="/team/", document=PUBLIC, token=token)
+
+    def test_a_console_without_a_sign_in_is_denied_what_the_command_is_denied(self):
+        credentials = ["--credentials", file_with("editor editor-secret\n")]
+
+        response = self.save_public_policy_without_a_sign_in(credentials)
+
+        self.expect(response, 403)
+        self.assertIn("Could not save the policy", text_of(response))
+        self.assertIsNone(self.stored_policy())
+        self.cluster.run_larder("bucket", "team", "--public", "on", *credentials, exit_status=FAILURE)
+
+    def test_a_console_without_a_sign_in_may_do_what_the_command_may(self):
+        credentials = ["--credentials", file_with("owner owner-secret\n")]
+
+        response = self.save_public_policy_without_a_sign_in(credentials)
+
+        self.expect(response, 303)
+        self.assertNotIn("Could not save the policy", text_of(response))
+        self.assertEqual(self.stored_policy(), PUBLIC)
+        self.cluster.run_larder("bucket", "team", "--public", "on", *credentials)
 
     def test_a_change_needs_the_consoles_own_form(self):
         self.set_policy(CLOSED)
+        flaws = {"no token": {"token": ""},
+                 "another user's token": {"token": self.owner.token},
+                 "another origin": {"headers": {"Origin": "http://a.example"}}}
+
         for path in ("/bucket-policy", "/bucket-policy?remove"):
-            for flaw in ({"token": ""}, {"token": self.owner.token},
-                         {"headers": {"Origin": "http://a.example"}}):
-                self.expect(self.root.post(path, prefix="/team/", document=PUBLIC, **flaw), 403)
+            for case, flaw in flaws.items():
+                with self.subTest(case, path=path):
+                    self.expect(self.root.post(path, prefix="/team/", document=PUBLIC, **flaw), 403)
+        # A GET only shows a page, even with the right token.
         self.expect(self.root.get(f"{EDITOR}&remove&token={self.root.token}"), 200)
+
         self.assertEqual(self.stored_policy(), CLOSED)
 
     def test_a_refused_policy_keeps_the_text_and_says_why(self):
         self.set_policy(CLOSED)
+        documents_and_causes = {"no JSON": (MARKUP, "JSON"),
+                                "unknown action": ("\n" + PUBLIC.replace("Object", "Objekt"), "GetObjekt"),
+                                "another bucket": (PUBLIC.replace("team/", "other/"), "other/*"),
+                                "too long": (PUBLIC.ljust(21000), "20 KiB"),
+                                "empty": ("", "Could not save")}
 
-        # The form returns with the user's text and the cause, and the stored policy is unchanged.
-        for document, words in ((MARKUP, "JSON"),
-                                ("\n" + PUBLIC.replace("GetObject", "GetObjekt"), "GetObjekt"),
-                                (PUBLIC.replace("team/", "other/"), "other/*"),
-                                (PUBLIC.ljust(21000), "20 KiB"), ("", "Could not save")):
-            response = self.expect(self.owner.post("/bucket-policy", prefix="/team/", document=document), 400)
-            self.assertEqual(document_of(response), document)
-            self.assertIn(words, html.unescape(re.search("role=alert>(.*?)</p>", response.body.decode())[1]))
-            self.assertNotIn(b"<script>", response.body)
+        for case, (document, cause) in documents_and_causes.items():
+            with self.subTest(case):
+                refusal = self.owner.post("/bucket-policy", prefix="/team/", document=document)
+
+                self.expect(refusal, 400)
+                self.assertEqual(document_of(refusal), document)
+                alert = re.search("role=alert>(.*?)</p>", refusal.body.decode())[1]
+                self.assertIn(cause, html.unescape(alert))
+                self.assertNotIn(b"<script>", refusal.body)
         self.expect(self.owner.post("/bucket-policy", prefix="/team/", document=PUBLIC + "\0"), 400)
+
         self.assertEqual(self.stored_policy(), CLOSED)
 
-        # The prefix must name an existing bucket.
+    def test_the_prefix_must_name_an_existing_bucket(self):
         self.expect(self.root.get("/bucket-policy?prefix=/absent/"), 404)
         self.expect(self.root.post("/bucket-policy", prefix="/absent/", document=PUBLIC), 404)
         for prefix in ("/", "/admin/", "/team"):
@@ -187,7 +269,7 @@ class PolicyTest(ClusterTest):
     def test_a_stored_policy_stays_text_and_keeps_its_bytes(self):
         document = CLOSED.replace("secret/", MARKUP).replace("[", "[\n\t")
         # The policy has exactly the maximum size of 20 KiB. A browser sends each line break as CRLF.
-        document = document.encode().rjust(20480).decode()
+        document = document.encode().rjust(20 * 1024).decode()
         self.expect(self.owner.post(EDITOR, document=document.replace("\n", "\r\n")), 303)
 
         self.assertEqual(self.stored_policy(), document)
@@ -234,41 +316,59 @@ class PolicyTest(ClusterTest):
             self.expect(self.owner.post("/bucket-policy", prefix="/team/", document=PUBLIC,
                                         was=field_of(refusal, "was")), 303)
 
-    def test_no_unchanged_template_is_saved(self):
-        # There are four templates for an access key's policy, and three for a bucket's.
-        for page, form, count in (("/policy?", {"name": "untouched"}, 4), (EDITOR, {}, 3)):
-            links = re.findall(r"href='([^']*template=[^']*)'", self.root.get(page).body.decode())
-            self.assertEqual(len(links), count)
-            for link in (page, page + "&template=unknown", *map(html.unescape, links)):
-                document = document_of(self.root.get(link))
-                refusal = self.expect(self.root.post(page, document=document, **form), 400, 409)
-                self.assertRegex(text_of(refusal), "still has the placeholder REPLACE_WITH_[A-Z]")
-                self.assertEqual(document_of(refusal), document)
-        self.assertIsNone(self.stored_policy())
+    def assert_no_template_is_saved_unchanged(self, page, template_count, **form):
+        links = re.findall(r"href='([^']*template=[^']*)'", self.root.get(page).body.decode())
+        self.assertEqual(len(links), template_count)
+
+        for link in (page, page + "&template=unknown", *map(html.unescape, links)):
+            document = document_of(self.root.get(link))
+            refusal = self.expect(self.root.post(page, document=document, **form), 400, 409)
+            self.assertRegex(text_of(refusal), "still has the placeholder REPLACE_WITH_[A-Z]")
+            self.assertEqual(document_of(refusal), document)
+
+    def test_no_unchanged_template_is_saved_for_access_keys(self):
+        self.assert_no_template_is_saved_unchanged("/policy?", template_count=4, name="untouched")
         self.assertNotIn("untouched", text_of(self.root.get("/access-keys")))
 
+    def test_no_unchanged_template_is_saved_for_a_bucket(self):
+        self.assert_no_template_is_saved_unchanged(EDITOR, template_count=3)
+        self.assertIsNone(self.stored_policy())
+
     def test_the_templates_grant_only_what_they_say(self):
-        reads, uploads = {"list", "own list", "download"}, {"upload", "own upload"}
-        grants = {"read": reads, "write": reads | uploads | {"delete"}, "upload": uploads,
-                  "home": {"own upload", "own list"}}
+        reads = {"list", "own list", "download"}
+        uploads = {"upload", "own upload"}
+        writes = reads | uploads | {"delete"}
 
         # These are the templates for an access key's policy.
+        grants = {"read": reads, "write": writes, "upload": uploads, "home": {"own upload", "own list"}}
         for template, granted in grants.items():
             document = document_of(self.root.get("/policy?template=" + template))
             self.add_user("for-" + template, document.replace("REPLACE_WITH_BUCKET", "team"))
             self.assertEqual(self.allowed("for-" + template), granted, template)
 
-        # These are the templates for a bucket's policy. Only "public" opens anything to everyone.
-        for template, granted in (("read", reads), ("write", grants["write"]), ("public", set())):
+        def apply_bucket_template(template):
             self.set_policy(None)
             document = document_of(self.owner.get(EDITOR + "&template=" + template))
             document = document.replace("REPLACE_WITH_ACCESS_KEY", "guest")
             document = document.replace("REPLACE_WITH_FOLDER", "open")
             self.expect(self.owner.post("/bucket-policy", prefix="/team/", document=document), 303)
-            self.assertEqual(self.allowed("guest"), granted, template)
-            public = [path for path in ("/team", "/team/plan", "/team/open/a", "/team/opener")
-                      if fetch("GET", f"http://{self.s3.host}{path}").status != 403]
-            self.assertEqual(public, ["/team/open/a"] if template == "public" else [])
+
+        def public_paths():
+            return [path for path in ("/team", "/team/plan", "/team/open/a", "/team/opener")
+                    if fetch("GET", f"http://{self.s3.host}{path}").status != 403]
+
+        # These are the templates for a bucket's policy. Only "public" opens anything to everyone.
+        apply_bucket_template("read")
+        self.assertEqual(self.allowed("guest"), reads)
+        self.assertEqual(public_paths(), [])
+
+        apply_bucket_template("write")
+        self.assertEqual(self.allowed("guest"), writes)
+        self.assertEqual(public_paths(), [])
+
+        apply_bucket_template("public")
+        self.assertEqual(self.allowed("guest"), set())
+        self.assertEqual(public_paths(), ["/team/open/a"])
 
     def test_policies_are_chosen_from_a_list(self):
         names = ["<b>&" + letter * 120 for letter in "abcdefghi"]
@@ -278,28 +378,38 @@ class PolicyTest(ClusterTest):
         offered = re.findall(r"checkbox name=policies value='([^']*)'", page)
         self.assertLessEqual({*names, "readonly", "none"}, set(map(html.unescape, offered)))
 
-        def post(path, policies, **form):
+        def post_for_picker(path, policies, **form):
+            """Sends a form for the access key "picker", with these policies ticked."""
             fields = "".join("&policies=" + name.replace("&", "%26") for name in policies)
             return self.root.post(f"{path}?name=picker{fields}", **form)
 
-        form = {"secret": "picker-secret", "permissions": "read,write"}
+        def add_picker(policies):
+            return post_for_picker("/add-access-key", policies, secret="picker-secret",
+                                   permissions="read,write")
 
         # A refused form keeps the choice.
-        for policies, status, words in ((["readonly", "none"], 400, "but not both"),
-                                        (["readonly", "gone"], 409, "no policy 'gone'")):
-            refusal = self.expect(post("/add-access-key", policies, **form), status)
-            self.assertIn(words, text_of(refusal))
-            self.assertEqual(ticked(refusal), policies)
+        refusal = self.expect(add_picker(["readonly", "none"]), 400)
+        self.assertIn("but not both", text_of(refusal))
+        self.assertEqual(ticked(refusal), ["readonly", "none"])
+
+        refusal = self.expect(add_picker(["readonly", "gone"]), 409)
+        self.assertIn("no policy 'gone'", text_of(refusal))
+        self.assertEqual(ticked(refusal), ["readonly", "gone"])
+
         for malformed in ("%zz", "%00"):
-            self.expect(post("/add-access-key", [malformed], **form), 400)
+            self.expect(add_picker([malformed]), 400)
 
         # The chosen policies take effect, and the form shows them again.
-        self.expect(post("/add-access-key", ["none"], **form), 200)
+        self.expect(add_picker(["none"]), 200)
         self.assertEqual(self.allowed("picker"), set())
-        for policies, granted in ((names, {"download"}), ([], set())):
-            self.expect(post("/edit-access-key", policies, status="enabled"), 303)
-            self.assertEqual(ticked(self.root.get("/access-keys?edit=picker")), policies)
-            self.assertEqual(self.allowed("picker"), granted)
+
+        self.expect(post_for_picker("/edit-access-key", names, status="enabled"), 303)
+        self.assertEqual(ticked(self.root.get("/access-keys?edit=picker")), names)
+        self.assertEqual(self.allowed("picker"), {"download"})
+
+        self.expect(post_for_picker("/edit-access-key", [], status="enabled"), 303)
+        self.assertEqual(ticked(self.root.get("/access-keys?edit=picker")), [])
+        self.assertEqual(self.allowed("picker"), set())
 
     def test_a_secret_key_can_be_chosen(self):
         secret = "a+b /<c>&'é=%41"
@@ -314,12 +424,15 @@ class PolicyTest(ClusterTest):
         # A form that is refused for another reason keeps the secret key.
         refusal = self.expect(self.root.post("/add-access-key", secret=secret, expires="soon", **form), 400)
         self.assertEqual(field_of(refusal, "secret"), secret)
+
+        # An administrator without the permission "keys" is refused.
         self.expect(self.owner.post("/add-access-key", secret=secret, **form), 403)
 
         # Outer spaces are dropped, an existing name is refused, and eight characters are enough.
         self.expect(self.root.post("/add-access-key", secret=f" {secret} ", **form), 200)
         self.expect(self.root.post("/add-access-key", secret="another-one", **form), 400)
-        self.expect(self.root.post("/add-access-key", secret="12345678", **form | {"name": "eight"}), 200)
+        self.expect(self.root.post("/add-access-key", name="eight", permissions="read", secret="12345678"),
+                    200)
 
         # The secret key works, and is never shown again.
         self.expect(fetch("GET", self.cluster.url + "/admin/account", None, basic("chooser:" + secret)), 200)

@@ -34,10 +34,16 @@ class ResultsTest(ClusterTest):
     def test_deleting_a_row_returns_to_the_search(self):
         self.expect(self.cluster.put("/rows/2026/a&b.pdf", "text"), 201)
         search = "/keys?prefix=/rows/&filter=a%26b&subfolders=1&sort=-size"
-        question = self.user.get(url_in(self.user.get(search), "class=delete href"))
-        self.assertEqual(url_in(question, "class=buttons .*<a href"), search)
-        response = self.user.post(url_in(question, "class=buttons method=post action"))
-        self.assertEqual(response.headers["location"], search + "&done=delete")
+        results = self.user.get(search)
+
+        # The row's link leads to a question. Both canceling and confirming return to the search.
+        question = self.user.get(url_in(results, "class=delete href"))
+        cancel_url = url_in(question, "class=buttons .*<a href")
+        self.assertEqual(cancel_url, search)
+
+        confirm_url = url_in(question, "class=buttons method=post action")
+        deletion = self.user.post(confirm_url)
+        self.assertEqual(deletion.headers["location"], search + "&done=delete")
 
     def test_an_invalid_way_back_is_ignored(self):
         """The field "back" names the search to return to, and "deleted=0" confirms the deletion."""
@@ -55,11 +61,14 @@ class ResultsTest(ClusterTest):
         for bucket in "/kept", "/plain":
             self.expect(endpoint_of(self.cluster.master).put(bucket), 200)
         self.cluster.run_larder("bucket", "kept", "--versioning", "on")
-        for first, second, words in (("kept/a", "kept/b", "You can undo this"),
-                                     ("plain/a", "plain/b", "cannot be undone."),
-                                     ("plain/a", "kept/b", "unless the bucket keeps versions")):
-            question = self.user.post("/delete-selected?prefix=/&object=" + first, object=second)
-            self.assertIn(words, text_of(question))
+
+        def question_for(first, second):
+            """One key is in the query and one in the body, because post() cannot send a field twice."""
+            return text_of(self.user.post("/delete-selected?prefix=/&object=" + first, object=second))
+
+        self.assertIn("You can undo this", question_for("kept/a", "kept/b"))
+        self.assertIn("cannot be undone.", question_for("plain/a", "plain/b"))
+        self.assertIn("unless the bucket keeps versions", question_for("plain/a", "kept/b"))
 
 
 class LongSearchTest(ClusterTest):
@@ -74,8 +83,13 @@ class LongSearchTest(ClusterTest):
         self.console = self.enterContext(Console(self.cluster, "-m", self.master.url))
 
     def test_the_pages_of_a_slow_search_have_every_name_once(self):
-        delays = iter([SCAN_SECONDS + 0.1])
-        self.master.before_page = lambda start: time.sleep(next(delays, 0))
+        remaining_delays = [SCAN_SECONDS + 0.1]
+
+        def delay_only_the_first_request(start):
+            if remaining_delays:
+                time.sleep(remaining_delays.pop())
+
+        self.master.before_page = delay_only_the_first_request
 
         pages = [self.console.get(SEARCH)]
         while link := re.search(r"rel=next href='([^']*)'", pages[-1].body.decode()):
@@ -83,14 +97,20 @@ class LongSearchTest(ClusterTest):
             pages.append(self.console.get(link[1].replace("&amp;", "&")))
 
         # The first page of results ends after the master's first 1,000 names. Each page is sorted by itself.
-        names = [int(name) for page in pages for name in re.findall(rb"<tr id='key:/b/(\d+)", page.body)]
-        self.assertEqual(names, [*range(999, -1, -1), *range(1299, 999, -1)])
+        names = []
+        for page in pages:
+            names += map(int, re.findall(rb"<tr id='key:/b/(\d+)", page.body))
+        self.assertEqual(names, [*reversed(range(1000)), *reversed(range(1000, 1300))])
         self.assertIn("covers only 1,000 names before 1000.", text_of(pages[0]))
         self.assertIn("covers only 300 names from 1000 on.", text_of(pages[-1]))
         self.assertIn(b"data-refresh=0", pages[0].body)
 
     def test_a_failed_search_shows_no_rows_and_is_not_repeated(self):
-        self.master.before_page = lambda start: 500 if start else 200
+        def fail_second_page(start):
+            return 500 if start else 200
+
+        self.master.before_page = fail_second_page
+
         # The last round shows that failed searches do not count towards the limit.
         for _ in range(SCANS_MAX + 1):
             page = self.expect(self.console.get(SEARCH), 502)
@@ -98,12 +118,14 @@ class LongSearchTest(ClusterTest):
             self.assertIn(b"data-refresh=0", page.body)
 
     def test_concurrent_searches_are_limited(self):
-        arrived, released = threading.Semaphore(0), threading.Event()
+        arrived = threading.Semaphore(0)
+        released = threading.Event()
 
         def hold_second_page(start):
             if start:
                 arrived.release()
-                released.wait(60)
+                released.wait(timeout=60)
+
         self.master.before_page = hold_second_page
 
         with ThreadPoolExecutor(SCANS_MAX) as pool:
