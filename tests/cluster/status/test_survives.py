@@ -14,7 +14,7 @@ from command_runner import ANY, run_command
 from harness import UNSHARE, fetch, placement, start_together
 from masters import Masters, have_etcd
 from shards import Shards, ShardsTest
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
 HOST = socket.gethostname()
 SHARED_DISK = "any two volumes, but not the loss of a drive: several volumes are on one file system"
@@ -155,6 +155,8 @@ class SurvivesTest(ShardsTest):
         store.master.stop()
         start_together(store.volumes)
         store.start_master(ready=False)
+        # The master counts zones only once it has learnt the zone of every volume.
+        wait_for_log(store.master, "event=zoning-changed", count=len(store.volumes))
 
         note = f"  {crowded} objects have their replicas in too few zones; repair will move them"
         wait_for(note, lambda: note in store.run_larder("status", exit_status=ANY).stdout, every=0.2)
