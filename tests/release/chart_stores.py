@@ -1,5 +1,7 @@
 """A release of the Helm chart, and boto3 clients that keep a ledger of what it has acknowledged."""
 import base64
+import contextlib
+import functools
 import hashlib
 import http.client
 import json
@@ -7,29 +9,28 @@ import os
 import random
 import socket
 import ssl
-import subprocess
+import sys
 import tempfile
 import threading
 import time
+from typing import NamedTuple
 
 import boto3
+
+sys.path.insert(0, os.path.join(os.path.dirname(os.path.dirname(os.path.abspath(__file__))), "support"))
+from command_runner import ANY, run_command  # noqa: E402
+from waiting import wait_for  # noqa: E402
 
 CHART = "tools/package/chart"
 BUCKET = "ledger"
 
-
-def run(*argv, check=True, data=None):
-    done = subprocess.run(argv, input=data, capture_output=True, text=True, timeout=400)
-    assert not check or done.returncode == 0, f"{' '.join(argv)}: {done.stdout}{done.stderr}"
-    return done
+# Pods take longer to start than plain processes, and most attempts run kubectl.
+wait_for_cluster = functools.partial(wait_for, within=180, every=0.5)
 
 
-def poll(what, condition, seconds=180):
-    until = time.monotonic() + seconds
-    while not (value := condition()):
-        assert time.monotonic() < until, f"not within {seconds} s: {what}"
-        time.sleep(0.5)
-    return value
+class Response(NamedTuple):
+    status: int
+    body: bytes
 
 
 class Store:
@@ -41,31 +42,34 @@ class Store:
         self.tag = tag
         self.values = [f"image.repository={repository}", f"image.tag={tag}", f"buckets={{{BUCKET},other}}"]
         self.host = f"larder.{name}.svc.cluster.local"
-        self.secret_name, self.ca = "larder", None
-        run("kubectl", "create", "namespace", name)
-        run("kubectl", "label", "namespace", name, "pod-security.kubernetes.io/enforce=restricted")
+        self.secret_name = "larder"
+        self.ca = None
+        run_command("kubectl", "create", "namespace", name)
+        run_command("kubectl", "label", "namespace", name, "pod-security.kubernetes.io/enforce=restricted")
 
     def kubectl(self, *args, **options):
-        return run("kubectl", "-n", self.name, *args, **options)
+        return run_command("kubectl", "-n", self.name, *args, **options)
 
     def get(self, *what):
-        return json.loads(self.kubectl("get", *what, "-o", "json").stdout)
+        return self.kubectl("get", *what, "-o", "json").json()
 
     def secret(self, name):
         data = self.get("secret", name)["data"]
         return {key: base64.b64decode(text).decode() for key, text in data.items()}
 
-    def start_upgrade(self, *values, check=True):
+    def start_upgrade(self, *values, exit_status=0):
         """Keeps the release's other values, and does not wait for the pods."""
-        return run("helm", "-n", self.name, "upgrade", "larder", CHART, "--reuse-values",
-                   "--set", ",".join(values), check=check)
+        return run_command("helm", "-n", self.name, "upgrade", "larder", CHART, "--reuse-values",
+                           "--set", ",".join(values), exit_status=exit_status)
 
-    def helm(self, command, *values, chart=CHART):
-        """The values add to those of earlier calls."""
+    def deploy(self, command, *values, chart=CHART):
+        """Runs `helm install` or `helm upgrade`, waits until the store serves, and returns Helm's notes.
+        The values add to those of earlier calls."""
         self.values += values
-        notes = run("helm", "-n", self.name, command, "larder", chart, "--set", ",".join(self.values)).stdout
+        notes = run_command("helm", "-n", self.name, command, "larder", chart,
+                            "--set", ",".join(self.values)).stdout
         self.await_rollout()
-        poll("the Service leads to a pod", self.accepts_connections, 30)
+        wait_for_cluster("the Service leads to a pod", self.accepts_connections, within=30)
         return notes
 
     def accepts_connections(self):
@@ -77,8 +81,9 @@ class Store:
         return True
 
     def uninstall(self):
-        run("helm", "-n", self.name, "uninstall", "larder")
-        poll("the pods and their endpoints are gone", lambda: not self.get("pods,endpointslices")["items"])
+        run_command("helm", "-n", self.name, "uninstall", "larder")
+        wait_for_cluster("the pods and their endpoints are gone",
+                         lambda: not self.get("pods,endpointslices")["items"])
 
     def pods(self):
         return {pod["metadata"]["name"]: pod for pod in self.get("pods")["items"]}
@@ -87,15 +92,17 @@ class Store:
         return {pod["metadata"]["uid"] for pod in self.pods().values()}
 
     def live_pod_ids(self):
+        """Returns the UID of each pod by its name, except for the pods that are being deleted."""
         return {name: pod["metadata"]["uid"] for name, pod in self.pods().items()
                 if "deletionTimestamp" not in pod["metadata"]}
 
     def take_down(self, pod):
         """The pod stays down until it is replaced, because its image does not exist."""
         self.kubectl("set", "image", "pod/" + pod, "larder=localhost/larder:missing")
-        poll(f"{pod} is down", lambda: not is_ready(self.pods()[pod]))
+        wait_for_cluster(f"{pod} is down", lambda: not is_ready(self.pods()[pod]))
 
     def await_rollout(self, replaced=frozenset()):
+        """Waits until all pods are up to date and ready, and none of them has a UID in `replaced`."""
         def is_done():
             found = self.get("statefulset", "larder")
             status, wanted = found["status"], found["spec"]["replicas"]
@@ -104,17 +111,19 @@ class Store:
                        pod["metadata"]["labels"]["controller-revision-hash"] == status.get("updateRevision")]
             is_observed = status.get("observedGeneration") == found["metadata"]["generation"]
             return is_observed and len(current) == wanted
-        poll("all pods are up to date and ready", is_done, 240)
+        wait_for_cluster("all pods are up to date and ready", is_done, within=240)
 
-    def larder(self, *args, pod="larder-0", check=True):
-        return self.kubectl("exec", pod, "--", "larder", *args, check=check)
+    def larder(self, *args, pod="larder-0", exit_status=0):
+        return self.kubectl("exec", pod, "--", "larder", *args, exit_status=exit_status)
 
     def status(self, pod="larder-0"):
-        text = self.larder("status", "--json", pod=pod, check=False).stdout
+        text = self.larder("status", "--json", pod=pod, exit_status=ANY).stdout
         return json.loads(text)["status"] if text else {}
 
-    def await_failover(self, pods=3):
-        """The pods share the only node, so `availability.ready` is false. This requires all of its other
+    def await_redundancy(self, pods=3):
+        """Waits until any one pod may fail.
+
+        The pods share the only node, so `availability.ready` is false. This requires all of its other
         conditions: the zone must be the only obstacle that the notes name."""
         def is_redundant():
             status = self.status()
@@ -128,28 +137,32 @@ class Store:
                             for master in status["cluster"]["members"]) and
                     len(availability["notes"]) == 1 + availability["disclaimers"] and
                     "replicas on the same machine" in availability["notes"][0])
-        poll("any one pod may fail", is_redundant)
+        wait_for_cluster("any one pod may fail", is_redundant)
 
-    def await_service(self):
+    def await_service_without_first_pod(self):
         """Waits until larder-1 and larder-2 have a leader, and are ready."""
-        poll("two pods serve", lambda: sum(map(is_ready, self.pods().values())) == 2 and all(
-            self.native("GET", "/admin/ready?serving", None, pod=pod)[0] == 200
-            for pod in ("larder-1", "larder-2")))
+        def both_serve():
+            if sum(map(is_ready, self.pods().values())) != 2:
+                return False
+            return all(self.native_request("GET", "/admin/ready?serving", pod=pod).status == 200
+                       for pod in ("larder-1", "larder-2"))
+        wait_for_cluster("two pods serve", both_serve)
 
     def revision(self):
-        return json.loads(run("helm", "-n", self.name, "status", "larder", "-o", "json").stdout)["version"]
+        return run_command("helm", "-n", self.name, "status", "larder", "-o", "json").json()["version"]
 
-    def roll_back(self, revision, *options, check=True):
-        return run("helm", "-n", self.name, "rollback", "larder", str(revision), "--timeout=60s", *options,
-                   check=check)
+    def roll_back(self, revision, *options, exit_status=0):
+        return run_command("helm", "-n", self.name, "rollback", "larder", str(revision), "--timeout=60s",
+                           *options, exit_status=exit_status)
 
-    def evict(self, pod):
-        """Returns whether the disruption budget has allowed it."""
+    def try_to_evict(self, pod):
+        """Returns whether the disruption budget has allowed the eviction."""
         eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod}}
         done = self.kubectl("create", "--raw", f"/api/v1/namespaces/{self.name}/pods/{pod}/eviction",
-                            "-f", "-", data=json.dumps(eviction), check=False)
-        assert not done.returncode or "disruption budget" in done.stderr, done.stderr
-        return not done.returncode
+                            "-f", "-", data=json.dumps(eviction), exit_status=(0, 1))
+        is_evicted = done.exit_status == 0
+        assert is_evicted or "disruption budget" in done.stderr, done.stderr
+        return is_evicted
 
     def leader(self):
         return next(pod for pod in self.pods() if self.status(pod)["cluster"]["role"] == "writer")
@@ -174,23 +187,23 @@ class Store:
             "s3", endpoint_url=f"{scheme}://{self.host}:9000", region_name="us-east-1",
             aws_access_key_id=user, aws_secret_access_key=password, verify=self.ca and self.ca.name)
 
-    def native(self, method, path, key, body=None, pod=None, port=3000):
-        """Returns the status and the body. It follows no redirect."""
+    def native_request(self, method, path, *, access_key=None, body=None, pod=None, port=3000):
+        """Sends a request to one pod, or otherwise to the Service. It follows no redirect."""
         host = f"{pod}.larder-pods.{self.name}.svc.cluster.local" if pod else self.host
         context = ssl.create_default_context(cafile=self.ca.name)
         context.verify_flags |= ssl.VERIFY_X509_STRICT
         connection = http.client.HTTPSConnection(host, port, context=context, timeout=60)
         headers = {}
-        if key:
-            headers["Authorization"] = "Basic " + base64.b64encode(":".join(key).encode()).decode()
+        if access_key:
+            headers["Authorization"] = "Basic " + base64.b64encode(":".join(access_key).encode()).decode()
         try:
             connection.request(method, path, body, headers)
             response = connection.getresponse()
-            return response.status, response.read()
+            return Response(response.status, response.read())
         finally:
             connection.close()
 
-    def probe(self, pod):
+    def readiness_text(self, pod):
         """Returns the text of the readiness probe, in a store without TLS."""
         connection = http.client.HTTPConnection(f"{pod}.larder-pods.{self.name}.svc.cluster.local", 3000, 2)
         try:
@@ -202,12 +215,12 @@ class Store:
             connection.close()
 
     def describe(self):
-        text = self.kubectl("get", "pods", "-o", "wide", check=False).stdout
+        text = self.kubectl("get", "pods", "-o", "wide", exit_status=ANY).stdout
         for pod in self.pods():
-            logs = self.kubectl("logs", "--tail=40", pod, check=False)
-            status = self.larder("status", pod=pod, check=False)
+            logs = self.kubectl("logs", "--tail=40", pod, exit_status=ANY)
+            status = self.larder("status", pod=pod, exit_status=ANY)
             text += f"--- {pod}\n{logs.stdout}{logs.stderr}{status.stdout}{status.stderr}"
-        warnings = self.kubectl("events", "--types=Warning", check=False).stdout
+        warnings = self.kubectl("events", "--types=Warning", exit_status=ANY).stdout
         return text + "\n".join(warnings.splitlines()[-8:])
 
 
@@ -222,26 +235,31 @@ def digest(data):
 
 
 class Ledger:
-    """Within `with`, two clients write, read and delete. One keeps its connection, and the other makes a new
-    one each time, so that it meets every pod."""
+    """Records which objects the store has acknowledged to two S3 clients, and which it has deleted."""
 
     def __init__(self, store):
         self.store = store
         self.objects = [{}, {}]  # For each client, the digest of every acknowledged object.
         self.deleted = set()
 
-    def __enter__(self):
-        self.errors, self.rounds, self.slowest, self.ending = [], 0, 0.0, threading.Event()
-        self.threads = [threading.Thread(target=self._work, args=(i, self.store.s3())) for i in range(2)]
-        for thread in self.threads:
+    @contextlib.contextmanager
+    def running_clients(self):
+        """In each round, a client writes an object, reads one, and sometimes deletes it. One client keeps its
+        connection, and the other makes a new one for each round, so that it meets every pod."""
+        self.errors = []
+        self.rounds = 0
+        self.slowest = 0.0
+        self.ending = threading.Event()
+        threads = [threading.Thread(target=self._work, args=(i, self.store.s3())) for i in range(2)]
+        for thread in threads:
             thread.start()
-        poll("the clients have begun", lambda: self.rounds >= 10 or self.errors)
-        return self
-
-    def __exit__(self, *_):
-        self.ending.set()
-        for thread in self.threads:
-            thread.join()
+        try:
+            wait_for_cluster("the clients have begun", lambda: self.rounds >= 10 or self.errors)
+            yield
+        finally:
+            self.ending.set()
+            for thread in threads:
+                thread.join()
 
     def _work(self, number, s3):
         objects = self.objects[number]
