@@ -14,7 +14,8 @@ import shutil
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 
-from means import Failed, run
+from means import Failed, run  # This import also puts tests/support on the path.
+from command_runner import ANY, run_command
 from waiting import wait_for
 
 ACCESS_MS = 7
@@ -22,7 +23,7 @@ PROGRAMS = ("nbdkit", "nbdfuse", "fusermount3", "losetup", "mkfs.ext4")
 
 
 def works(*argv):
-    return subprocess.run(argv, stdin=subprocess.DEVNULL, capture_output=True, check=False).returncode == 0
+    return run_command(*argv, exit_status=ANY).exit_status == 0
 
 
 def missing():

@@ -6,6 +6,7 @@ import time
 
 import means
 import rows_import
+from command_runner import ANY, run_command
 from means import Failed, load
 from rows import Row
 
@@ -64,12 +65,11 @@ def rebuild_row(b):
 
     def rebuild(programs):
         began = time.monotonic()
-        done = subprocess.run([programs + "/larder", "rebuild", "--db", store.db, "--volumes",
-                               store.volumes[0].address, "--replicas", "1", "--subvolumes", "1"],
-                              stdin=subprocess.DEVNULL, stdout=subprocess.PIPE,
-                              stderr=subprocess.STDOUT, timeout=900)
-        if done.returncode:
-            raise Failed("larder rebuild: " + done.stdout.decode(errors="replace")[-300:])
+        done = run_command(programs + "/larder", "rebuild", "--db", store.db, "--volumes",
+                           store.volumes[0].address, "--replicas", "1", "--subvolumes", "1",
+                           exit_status=ANY, stderr=subprocess.STDOUT, timeout=900)
+        if done.exit_status:
+            raise Failed("larder rebuild: " + done.stdout[-300:])
         return keys / (time.monotonic() - began)
     try:
         store.volumes[0].start()

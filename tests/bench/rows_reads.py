@@ -3,10 +3,10 @@ import contextlib
 import os
 import random
 import socket
-import subprocess
 import time
 
 import means
+from command_runner import run_command
 from means import MIB, Failed
 from rows import Row
 from rows_cpu import TOLERANCE, limit_for, process_cpu_seconds
@@ -30,10 +30,9 @@ class Reader:
         with open(source, "wb") as file:
             for _ in range(SIZE // MIB):
                 file.write(os.urandom(MIB))
-        subprocess.run(["curl", "-sSf", "-T", source, self.store.url + KEY], check=True)
+        run_command("curl", "-sSf", "-T", source, self.store.url + KEY)
         os.unlink(source)
-        self.url = subprocess.run(["curl", "-sSf", "-w", "%{redirect_url}", self.store.url + KEY],
-                                  check=True, capture_output=True, text=True).stdout
+        self.url = run_command("curl", "-sSf", "-w", "%{redirect_url}", self.store.url + KEY).stdout
         self.path = self.store.volumes[0].dir + "/" + self.url.split("/", 3)[3].partition("?")[0]
 
     def whole_read_cpu(self, first):
@@ -56,7 +55,7 @@ class Reader:
             os.posix_fadvise(file.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
 
     def get(self):
-        subprocess.run(["curl", "-sSf", "-o", os.devnull, self.url], check=True)
+        run_command("curl", "-sSf", "-o", os.devnull, self.url)
 
     def range_rate(self, gets, s3):
         """Reads ranges after `gets` whole GETs of the evicted object. The first bypasses the page cache,

@@ -7,8 +7,12 @@ import secrets
 import socket
 import struct
 import subprocess
+import sys
 import time
 from pathlib import Path
+
+sys.path.append(str(Path(__file__).resolve().parents[2] / "support"))
+from command_runner import ANY, run_command  # noqa: E402
 
 KIB, MIB = 1 << 10, 1 << 20
 HOST = "127.0.0.1"
@@ -34,13 +38,12 @@ def retry(what, seconds, attempt, pause=0.1):
 
 
 def run(*command, timeout=20, **options):
-    """Runs a command and returns its output."""
+    """Runs a command and returns its output. It raises Failure if the command fails or hangs."""
     try:
-        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True,
-                              timeout=timeout, check=False, **options)
-    except (subprocess.TimeoutExpired, OSError) as error:
+        done = run_command(*command, exit_status=ANY, timeout=timeout, **options)
+    except (subprocess.TimeoutExpired, OSError, AssertionError) as error:
         raise Failure(str(error)) from None
-    if done.returncode:
+    if done.exit_status:
         raise Failure(f"{Path(command[0]).name} failed: {done.stderr.strip()[-300:]}")
     return done.stdout
 

@@ -15,6 +15,8 @@ import shutil
 import subprocess
 import threading
 
+from command_runner import ANY, run_command
+
 HERE = os.path.dirname(os.path.abspath(__file__))
 SOURCE = os.path.join(HERE, "slow_disk.c")
 PROGRAM = os.path.join(os.path.dirname(os.path.dirname(os.path.dirname(HERE))), "build", "slow_disk")
@@ -34,10 +36,10 @@ class Control(ctypes.Structure):
 
 
 def run(*argv):
-    done = subprocess.run(argv, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=120,
-                          env=dict(os.environ, PATH=PATH))
-    if done.returncode:
-        raise OSError(f"{' '.join(argv)}: exit status {done.returncode}: {done.stderr.strip()}")
+    """Runs a command and returns its output. It raises OSError if the command fails."""
+    done = run_command(*argv, exit_status=ANY, variables={"PATH": PATH}, timeout=120)
+    if done.exit_status:
+        raise OSError(f"{' '.join(argv)}: exit status {done.exit_status}: {done.stderr.strip()}")
     return done.stdout.strip()
 
 
