@@ -45,6 +45,8 @@ class FollowTest(FollowCase):
     def test_the_copy_catches_up_after_kills_and_a_rebuild(self):
         """The failures follow one another, so each begins with the record that the previous one has left."""
         follower = self.start_stores_and_follower()
+        self.churn(first=1)
+        self.assert_copy_catches_up(follower)
 
         # The first stamp after a kill of the follower covers the changes before and after the kill.
         self.churn(first=2)
@@ -72,6 +74,12 @@ class FollowTest(FollowCase):
         follower.wait_for_stamp(rebuilt_at)
         self.churn(first=7)
         self.assert_copy_catches_up(follower)
+
+        # The follower has accepted the rebuilt index, but does not let an empty store erase the copy.
+        before = self.contents(self.target)
+        self.replace_source_with_empty_store()
+        follower.assert_exits(EXIT_REFUSED)
+        self.assertEqual(self.contents(self.target), before)
 
     def test_an_empty_source_erases_the_copy_only_with_allow_empty(self):
         follower = self.start_stores_and_follower()
@@ -219,7 +227,7 @@ class FollowTest(FollowCase):
         self.assertEqual(os.listdir(copy), ["kept"])
         follower.stop()
 
-    def test_the_copy_catches_up_after_the_watch_has_missed_events(self):
+    def test_the_copy_catches_up_after_missed_events_and_then_follows_a_second_shard(self):
         follower = self.start_stores_and_follower("--watch-log", "64k")
         key_of_800_bytes = "/".join(["long" * 50] * 4)
 
@@ -234,12 +242,8 @@ class FollowTest(FollowCase):
 
         self.assert_copy_catches_up(follower)
         self.assertIn("event=missed", follower.log())
-        follower.stop()
 
-    def test_the_copy_follows_a_store_that_gets_a_second_shard(self):
-        """A shard is a master that takes a part of the keys."""
-        follower = self.start_stores_and_follower("--watch-log", "64k")
-
+        # The same follower continues while a shard joins, which is a master that takes a part of the keys.
         with racing():  # The next changes happen while keys move.
             self.source.new_shard(options=[]).start()
         self.churn(first=2)

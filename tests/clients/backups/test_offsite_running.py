@@ -151,8 +151,6 @@ class Credentials(CopyTest):
 
     def assert_not_renewed_after(self, *changes):
         """Changes the copy's access key with these options of `larder key add`, and then rotates it."""
-        self.start_store()
-        self.set_up_copy("--nightly")
         access_key, secret_key = self.saved_key()
         self.store.run_larder("key", "add", access_key, "--update", *changes)
 
@@ -161,10 +159,13 @@ class Credentials(CopyTest):
         self.run_night(exit_status=1)
         self.assertEqual(self.saved_key(), (access_key, secret_key))
 
-    def test_a_disabled_access_key_is_not_renewed(self):
+    def test_an_access_key_that_is_disabled_or_can_write_is_not_renewed(self):
+        self.start_store()
+        self.set_up_copy("--nightly")
+
         self.assert_not_renewed_after("--status", "disabled")
 
-    def test_an_access_key_that_can_write_is_not_renewed(self):
+        # Enabling the access key again does not help if it can now write.
         self.assert_not_renewed_after("--status", "enabled", "--permissions", "read,write")
 
     def test_a_removed_access_key_stays_removed_and_the_store_warns(self):

@@ -47,6 +47,8 @@ class Spaces(ImportsUsers, ClusterTest):
             self.run_import(self.minio.dir + "/store-iam-info.zip")
 
         for alias in "store", "larder":
+            # The imported secret keys must survive a later change to the accounts.
+            self.add_accounts_with_first_secret(alias, user="bob", service_account="of-bob")
             self.assert_only_secret_works(alias, ["ann", "of-ann"], valid=FIRST_SECRET)
 
     def test_accounts_that_mc_adds_or_changes_accept_exactly_their_secret_key(self):

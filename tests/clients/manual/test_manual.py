@@ -191,6 +191,7 @@ class ManTest(TreeTest):
                 self.assertEqual(common_options - set(table_of_main_page.split()), set())
 
     def test_removing_the_pages_leaves_no_file(self):
+        self.run_internal("command-pages.py", BIN)
         self.build_man_pages()
         self.assertNotEqual(list(self.top.glob("man/*/*")), [])
 

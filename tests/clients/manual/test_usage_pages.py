@@ -126,12 +126,17 @@ class Applications(PageTest):
         super().setUp()
         self.follow("Create a user for one bucket", page=Security.PAGE)
 
+    def assert_larder_removes_the_objects(self):
+        self.run_at_home("larder", "rm", "-r", "photos/")
+        self.assertEqual(self.run_at_home("larder", "ls", "photos/").stdout, "")
+
     def test_aws_uploads_a_file(self):
         output = self.follow("aws")
 
         self.assert_shows(output, "upload: ./cat.jpg to s3://photos/cat.jpg")
         self.assert_prints("aws --profile larder --endpoint-url https://store1:9000 s3 ls s3://photos/",
                            "#      48213 cat.jpg")
+        self.assert_larder_removes_the_objects()
 
     def test_boto3_uploads_a_file(self):
         program = only_block(self.PAGE, "boto3")
@@ -140,17 +145,20 @@ class Applications(PageTest):
         output = self.run_block("python", program)
 
         self.assertEqual(output, f"{len(FILES['cat.jpg'])}\n")
+        self.assert_larder_removes_the_objects()
 
     def test_rclone_uploads_a_file(self):
         self.follow("rclone")
 
         self.assert_prints("rclone --ca-cert ca.pem ls store:photos", "    48213 cat.jpg")
+        self.assert_larder_removes_the_objects()
 
     def test_restic_backs_up_a_folder(self):
         output = self.follow("restic")
 
         # The folder has only documents/a.txt.
         self.assert_shows(output, "processed 1 files, 6 B in #\nsnapshot # saved")
+        self.assert_larder_removes_the_objects()
 
     def test_a_mount_with_rclone_reads_and_creates_objects_but_cannot_append(self):
         can_open_fuse = self.run_at_home("sh", "-c", ": </dev/fuse", exit_status=ANY).exit_status == 0

@@ -40,8 +40,11 @@ class InstallTest(CloneTest):
                 for path in top.rglob("*") if not path.is_dir()}
 
     def assert_includes(self, actual, expected):
+        """Checks that `actual` has all the expected items, and others too."""
         missing = set(expected) - set(actual)
         self.assertEqual(missing, set())
+        others = set(actual) - set(expected)
+        self.assertNotEqual(others, set())
 
     def test_uninstall_removes_exactly_what_install_has_added(self):
         # Any new file in this folder must be installed as an example.
@@ -50,9 +53,9 @@ class InstallTest(CloneTest):
 
         # The program, the example and every page are installed. A page's name ends with its section.
         installed = self.files("a b/usr/local")
-        self.assert_includes(installed, ["bin/larder", "share/doc/larder/examples/new.yml"])
         pages = [source.stem for source in self.clone.rglob("*.[1-8].md")]
-        self.assert_includes(installed, [f"share/man/man{page[-1]}/{page}" for page in pages])
+        page_paths = [f"share/man/man{page[-1]}/{page}" for page in pages]
+        self.assert_includes(installed, ["bin/larder", "share/doc/larder/examples/new.yml", *page_paths])
 
         # The units name the installed programs.
         units = self.home / "a b/usr/local/lib/systemd/system"

@@ -70,10 +70,14 @@ class Clients(ClientTest):
         self.assert_events(["ObjectCreated:Put", "ObjectRemoved:Delete"], key="a+cat.jpg")
 
     def test_an_unknown_target_is_refused_with_the_name_of_the_known_target(self):
+        self.set_rules(rules_for_photos())
+
         with self.assertRaisesRegex(ClientError, "InvalidArgument.*thumbs"):
             self.set_rules(rules_for_photos(target_arn="arn:minio:sqs::other:webhook"))
 
     def test_eventbridge_is_refused(self):
+        self.set_rules(rules_for_photos())
+
         with self.assertRaisesRegex(ClientError, "NotImplemented"):
             self.set_rules({"EventBridgeConfiguration": {}})
 

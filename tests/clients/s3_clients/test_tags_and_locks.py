@@ -70,7 +70,12 @@ class TagsAndLocks(ClientTest):
         self.assertEqual(self.s3.get_object_retention(**self.target)["Retention"], longer)
 
     def test_a_deletion_needs_the_legal_hold_lifted_and_the_retention_bypassed(self):
+        self.set_default_retention_of_a_year()
         version = self.put_with_legal_hold(retain_until=start_of(2140))
+
+        # Extending the retention must not remove the legal hold.
+        longer = {"Mode": "GOVERNANCE", "RetainUntilDate": start_of(2141)}
+        self.s3.put_object_retention(**self.target, Retention=longer)
 
         # A legal hold cannot be bypassed.
         with self.assertRaisesRegex(ClientError, "AccessDenied.*legal hold"):

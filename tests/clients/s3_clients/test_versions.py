@@ -130,6 +130,9 @@ class Versions(ClientTest):
         self.assert_refused("NoSuchKey", self.s3.copy_object, **self.target,
                             CopySource=self.bucket + "/missing")
 
+        # The refused copies have left the marker as the newest entry.
+        self.assertEqual(self.listed("DeleteMarkers"), [Listed(marker, is_latest=True)])
+
     def test_a_delete_marker_alone_keeps_the_bucket_from_being_deleted(self):
         self.set_versioning("Enabled")
         version = self.put(b"one")

@@ -131,6 +131,7 @@ class FlippedBitsTest(S3Test):
             self.assert_object(key, data)
             self.wait_no_uploads(self.cluster)
 
+        self.assert_corruption_was_found()
         self.expect_intact_replicas("joined")
         self.add_report_row("CompleteMultipartUpload")
 
@@ -151,6 +152,9 @@ class FlippedBitsTest(S3Test):
         self.assert_object(key, data)
         self.wait_no_uploads(self.cluster)
         self.cluster.run_larder("scrub", "--wait")
+        # A corrupt shared file has become a replica. With TEST_CODED, fragments may replace it unread.
+        if shared_files and not os.environ.get("TEST_CODED"):
+            self.assert_corruption_was_found()
         self.expect_intact_replicas("joined")
 
 

@@ -24,7 +24,10 @@ OLD = b"the acknowledged object"
 
 
 class Kills(DepositTest):
-    """Each kill comes either before any volume has adopted its deposit, or after two of three have."""
+    """Each kill comes either before any volume has adopted its deposit, or after two of three have.
+
+    A test with two kills makes the second in the store that has recovered from the first.
+    """
 
     def start_store_with_old_object(self, **options):
         self.use(self.new_masters(**options))
@@ -72,33 +75,31 @@ class Kills(DepositTest):
         self.assert_object(self.object_key, body)
         self.assertEqual(len(self.cluster.record(self.object_key)["volumes"]), 3)
 
-    def test_a_follower_that_dies_during_the_commit_leaves_either_object(self):
+    def test_a_follower_that_dies_during_or_before_the_commit_leaves_either_object(self):
         self.start_store_with_old_object()
-        self.adopt_partly()
 
+        # The follower dies during the commit.
+        self.adopt_partly()
         self.kill_master(self.follower)
         self.cluster.volumes[-1].resume()
-
         self.restart_and_expect(self.follower, one_of=[OLD, BODY])
-        self.assert_deposits_expire_without_a_master()
 
-    def test_a_follower_that_dies_before_the_commit_leaves_either_object(self):
-        self.start_store_with_old_object()
+        # The follower dies before the commit.
+        self.store_old_object()
         self.deposit_only(self.object_key)
-
         self.kill_master(self.follower)
         self.leader.resume()
-
         self.restart_and_expect(self.follower, one_of=[OLD, BODY])
+
         self.assert_deposits_expire_without_a_master()
 
-    def test_an_upload_survives_a_leader_that_dies_before_the_commit(self):
+    def test_an_upload_survives_a_leader_that_dies_before_the_commit_but_not_during_it(self):
         self.start_store_with_old_object(masters=3)
+
+        # The leader dies before the commit.
         began = time.monotonic()
         connection = self.deposit_only(self.object_key)
-
         self.kill_master(self.leader)
-
         response = connection.answer()
         if time.monotonic() - began < HOLD_SECONDS:  # The follower waits no longer for a new leader.
             self.ok(response)
@@ -106,14 +107,11 @@ class Kills(DepositTest):
             self.restart_and_expect(self.leader, one_of=[BODY])
         else:
             self.restart_and_expect(self.leader, one_of=[BODY, OLD])
-        self.await_no_temporary_files()
 
-    def test_an_upload_fails_if_the_leader_dies_during_the_commit(self):
-        self.start_store_with_old_object(masters=3)
+        # The next leader dies during the commit.
+        self.store_old_object()
         connection = self.adopt_partly()
-
         self.kill_master(self.leader)
-
         self.expect(connection.answer(), 503)
         self.cluster.volumes[-1].resume()
         self.restart_and_expect(self.leader, one_of=[OLD])
@@ -128,25 +126,22 @@ class Kills(DepositTest):
             self.ok(self.finish(connection))
         self.restart_and_expect(self.leader, one_of=[BODY])
 
-    def test_an_upload_survives_a_volume_server_that_dies_before_the_commit(self):
+    def test_an_upload_survives_a_volume_server_that_dies_before_or_during_the_commit(self):
         self.start_store_with_old_object()
         victim = self.cluster.volumes[-1]
-        connection = self.deposit_only(self.object_key)
 
+        # The volume server dies before the commit.
+        connection = self.deposit_only(self.object_key)
         victim.kill()
         self.leader.resume()
-
         self.ok(connection.answer())
         self.restart_and_expect(victim, one_of=[BODY])
         self.await_no_temporary_files()
 
-    def test_an_upload_survives_a_volume_server_that_dies_during_the_commit(self):
-        self.start_store_with_old_object()
-        victim = self.cluster.volumes[-1]  # The commit waits for this volume.
+        # It dies again while the commit waits for it.
+        self.store_old_object()
         connection = self.adopt_partly()
-
         victim.kill()
-
         self.ok(connection.answer())
         self.restart_and_expect(victim, one_of=[BODY])
         self.await_no_temporary_files()
