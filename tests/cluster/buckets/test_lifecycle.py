@@ -72,6 +72,10 @@ class OneMaster(LifecycleTest):
 
         self.wait_listed(["size/2", "size/4"])
 
+        # The pass may not have reached size/4 yet. It has once an object that sorts after it has expired.
+        self.put("size/last", b"xxx")
+        self.wait_listed(["size/2", "size/4"])
+
     def test_only_uploads_that_are_due_under_an_abort_rule_are_aborted(self):
         store = self.start_s3_store(*SHORT_DAY, volumes=1)
         without_abort_rule = self.begin_multipart(self.bucket + "/age/u", [b"part"])

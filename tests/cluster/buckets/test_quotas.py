@@ -182,6 +182,12 @@ class Enforcement(QuotaTest):
         self.exceed_the_quota()
         self.ok(self.s3.put(self.bucket + "/empty", b""))
 
+        # Neither refused writes nor overwrites may keep any space reserved.
+        self.assert_over_quota(self.s3.put(self.object_key, b"x"))
+        self.assert_over_quota(self.s3.put(self.bucket + "/a", b"x" * 51))
+        for _ in range(5):
+            self.ok(self.s3.put(self.bucket + "/a", b"y" * 50))
+
         # UNLINK only hides an object, so it still counts.
         self.expect(self.cluster.request("UNLINK", self.bucket + "/c"), 204)
         self.assertEqual(self.usage(self.master), 150)

@@ -103,6 +103,7 @@ class Import(ImportTest, ShardedS3Test):
 
     def test_a_source_with_tls_needs_the_right_ca(self):
         self.start_destination()
+        self.put_at_source(self.source_bucket + "/small", b"x")
         authority = Authority()
         url = self.tls_url_of_source(authority.issue())
 
@@ -113,8 +114,11 @@ class Import(ImportTest, ShardedS3Test):
         with self.subTest("a missing file"), with_ca_bundle(authority.dir + "/absent"):
             self.assertIn("AWS_CA_BUNDLE", self.run_import(url=url, status=2))
 
+        self.expect(self.s3.head(self.source_bucket + "/small"), 404)
+
     def test_the_certificate_must_have_the_sources_name(self):
         self.start_destination()
+        self.put_at_source(self.source_bucket + "/small", b"x")
         authority = Authority()
         url = self.tls_url_of_source(authority.issue("DNS:other.example"))
 
@@ -122,6 +126,7 @@ class Import(ImportTest, ShardedS3Test):
             output = self.run_import(url=url, status=1)
 
         self.assertIn("certificate", output)
+        self.expect(self.s3.head(self.source_bucket + "/small"), 404)
 
     def test_another_source_leaves_the_first_ones_objects_alone(self):
         self.start_destination()

@@ -160,6 +160,9 @@ class SharedStoreTest(FolderTest):
         before = self.stored_versions()
         restored_by_a_copy = ["overwritten", "both", "retyped"]
 
+        # One key has already been restored singly, and must not get a second copy.
+        self.cluster.run_larder("undo", self.bucket + "/both", "--at", then)
+
         # The newer object is kept, no version is destroyed, and repeating the command adds no copy.
         for _ in range(3):
             finished = self.cluster.run_larder("undo", "-r", self.bucket, "--at", then)

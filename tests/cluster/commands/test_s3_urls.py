@@ -93,6 +93,9 @@ class S3Urls(ClusterTest):
         self.assertEqual(self.notes_about_new_buckets("put", "-r", "nothing", "s3://unused"), [])
         self.assertEqual(self.notes_about_new_buckets("put", "absent", "s3://unused/key", exit_status=1), [])
 
+        # Neither command has created the bucket, so the first real upload does.
+        self.assert_mentions_bucket_once("put", "file", "s3://unused/key", bucket="unused")
+
     def test_no_bucket_is_mentioned_if_the_key_is_not_written_as_a_url(self):
         self.assertEqual(self.notes_about_new_buckets("put", "/native/key", "file"), [])
 

@@ -323,6 +323,9 @@ class CommandTest(VersionCommandTest):
 
     def test_bucket_shows_the_object_lock(self):
         self.use_bucket_with_object_lock()
+        key = self.bucket + "/a"
+        self.write(key, b"")
+        self.put_document(key, LEGAL_HOLD_ON, legal_hold="")
 
         shown = self.cluster.run_larder("bucket", self.bucket).stdout
 

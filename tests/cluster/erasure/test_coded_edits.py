@@ -101,6 +101,11 @@ class Edits(CodedTest):
 
         self.assert_object(copy, part)
 
+        # The copy does not depend on the source's fragments.
+        store.run_larder("mv", source, self.bucket + "/moved")
+        wait_files(store, source, [])
+        self.assert_object(copy, part)
+
     def test_a_native_copy_has_the_content_and_the_headers(self):
         store = self.coded_store()
         source = self.bucket + "/source"

@@ -171,10 +171,17 @@ class RebalanceTest(ConversionTest):
 
         self.assertEqual(labels_on_disks(store, "/key"), labels_of("2+1"))
 
-    def test_an_object_keeps_its_content_and_headers_through_another_code_and_back_to_replicas(self):
+    def test_an_object_keeps_its_content_and_headers_through_a_series_of_changes_of_the_option(self):
         store, value = self.store_with_coded_objects()
-        self.expect(store.put("/new", content(1)), 201)
         headers_before = store.get("/key").headers
+
+        # The option is omitted, and then names a code that does not fit. Neither may hinder a later change.
+        self.restart_with(store)
+        self.expect(store.put("/new", content(1)), 201)
+        store.run_larder("rebalance", "--all")
+        self.restart_with(store, "--erasure", "4+2")
+        store.run_larder("rebalance", exit_status=1)
+        self.assertEqual(labels_on_disks(store, "/key"), labels_of("2+1"))
 
         # With another code, the live object is converted again, and the unlinked one gets replicas.
         self.restart_with(store, "--erasure", "2+2")

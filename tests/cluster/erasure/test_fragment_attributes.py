@@ -76,28 +76,33 @@ class LostAttributes(CodedTest):
             self.assertEqual(attributes_from_index(path), before[path])
             self.assertEqual(attributes(path)["md5"], md5(Path(path).read_bytes()))
 
-    def assert_reads_repair_fragments_without_attributes(self, corrupt):
-        """The first fragment of each object loses its attributes and its block checksums, so that it has no
-        evidence of its own content. Then corrupt(path) changes it."""
+    def assert_a_read_repairs_the_first_fragment(self, store, key, value, corrupt):
+        """The fragment loses its attributes and its block checksums, so that it has no evidence of its own
+        content. Then corrupt(path) changes it."""
+        path = files_of(store, key)[0].path
+        intact_md5 = md5(Path(path).read_bytes())
+        remove_attributes(path)
+        forget_checksums(store)
+        corrupt(path)
+
+        self.assert_reads(store, key, value)
+
+        wait_for("the fragment is repaired", lambda: is_sealed(path), every=0.1)
+        store.settle()
+        self.assertEqual(md5(Path(path).read_bytes()), intact_md5)
+
+    def test_a_fragment_without_attributes_is_repaired_each_time_that_it_is_corrupted(self):
         store, values = self.store_with_both_sizes()
+
+        def flip_a_bit(path):
+            flip_in_file(path, at=1000)
+
+        def truncate(path):
+            os.truncate(path, length=1000)
+
         for key, value in values.items():
-            path = files_of(store, key)[0].path
-            intact_md5 = md5(Path(path).read_bytes())
-            remove_attributes(path)
-            forget_checksums(store)
-            corrupt(path)
-
-            self.assert_reads(store, key, value)
-
-            wait_for("the fragment is repaired", lambda path=path: is_sealed(path), every=0.1)
-            store.settle()
-            self.assertEqual(md5(Path(path).read_bytes()), intact_md5)
-
-    def test_a_fragment_with_a_flipped_bit_and_without_attributes_is_repaired(self):
-        self.assert_reads_repair_fragments_without_attributes(lambda path: flip_in_file(path, at=1000))
-
-    def test_a_truncated_fragment_without_attributes_is_repaired(self):
-        self.assert_reads_repair_fragments_without_attributes(lambda path: os.truncate(path, length=1000))
+            self.assert_a_read_repairs_the_first_fragment(store, key, value, corrupt=flip_a_bit)
+            self.assert_a_read_repairs_the_first_fragment(store, key, value, corrupt=truncate)
 
     def test_a_replica_is_not_removed_in_favour_of_unverified_fragments(self):
         # With this option, the scrub may at once remove a file that no record lists.

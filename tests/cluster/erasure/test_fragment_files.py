@@ -188,6 +188,7 @@ class Files(FragmentTest):
 
         # The ignored attribute does not prevent a valid seal.
         self.expect(self.seal(1), 204)
+        self.assert_sealed(1)
 
     def test_a_valid_seal_cannot_be_replaced(self):
         self.expect(self.cut_fragment(1), 201)
@@ -234,6 +235,10 @@ class Files(FragmentTest):
         self.expect(response, 422)
         self.expect_content(self.fragment(2), b"bad")
 
+        # The refusal does not prevent a correct repair.
+        self.expect(self.compute_fragment(2, self.plan(sources=[1, 3]), REPAIRING), 204)
+        self.assert_sealed(2)
+
     def test_a_repair_seals_the_fragment_and_can_mark_it_as_unlinked(self):
         self.create_unsealed_fragments()
         self.expect(self.request_as_master("PUT", self.fragment(2), body=b"bad"), 204)
@@ -260,11 +265,14 @@ class Files(FragmentTest):
 
     def test_a_decoding_that_yields_another_md5_is_refused(self):
         self.create_unsealed_fragments()
+        replica = "/sv00" + self.object_path
+        plan = self.plan(sources=[2, 3])
 
-        response = self.pull("/sv00" + self.object_path, self.plan(sources=[2, 3]), WRONG_MD5, CONVERTING)
+        self.expect(self.pull(replica, plan, WRONG_MD5, CONVERTING), 422)
+        self.expect(self.request_as_master("GET", replica, {}), 404)
 
-        self.expect(response, 422)
-        self.expect(self.request_as_master("GET", "/sv00" + self.object_path, {}), 404)
+        # The refusal does not prevent a correct decoding.
+        self.expect(self.pull(replica, plan, md5(OBJECT), CONVERTING), 201)
 
     def test_decoding_replaces_a_corrupt_leftover_replica(self):
         self.create_unsealed_fragments()

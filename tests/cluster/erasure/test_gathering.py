@@ -459,10 +459,11 @@ class Faults(GatherTest):
         refusal = self.expect(self.ask_gatherer(self.gather_target(without=[4])), 503)
         self.assertRegex(refusal.body.decode(), "fewer than 2 fragments.*fragment 1 at .*missing")
 
-    def test_a_download_survives_sources_that_freeze_before_and_during_it(self):
+    def test_downloads_survive_sources_that_freeze_and_then_one_that_dies(self):
         self.start(sources=4)
         self.place_fragments(24 * MIB + 1, k=2, m=2)
 
+        # One source is frozen before the download, and another during it.
         self.volume_with(1).pause()
         with self.download(self.gather_target()) as response:
             self.volume_with(3).pause()
@@ -470,13 +471,9 @@ class Faults(GatherTest):
 
         self.volume_with(1).resume()
         self.volume_with(3).resume()
-        self.assert_gathers_object(self.gather_target())
 
-    def test_a_download_survives_a_source_that_dies_and_a_later_refusal_names_that_source(self):
-        self.start(sources=4)
-        self.place_fragments(24 * MIB + 1, k=2, m=2)
+        # Another source dies during a download, so the gatherer needs one of those that were frozen.
         dying = self.volume_with(2)
-
         with self.download(self.gather_target()) as response:
             dying.kill()
             self.assert_download_completes(response)

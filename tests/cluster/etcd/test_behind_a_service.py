@@ -102,6 +102,9 @@ class ForwardingTest(MastersTest):
         # This request has no credentials.
         self.expect(fetch("DELETE", self.follower.url + "/app/a%20b", follow=False), 401)
 
+        # The follower still forwards after those refusals, and the object still exists.
+        self.expect(self.send("DELETE", "/app/a%20b"), 204)
+
     def test_a_request_that_asks_for_a_redirect_is_not_forwarded(self):
         self.expect(self.send("PUT", "/app/b?redirect", b"value"), 307)
 
@@ -138,6 +141,16 @@ class ServingTest(MastersTest):
 
         frozen.resume()
         await_probe(restarted, SERVING, 200)
+
+        # Like any master, it stops serving when the volume goes offline.
+        (volume,) = cluster.volumes
+        volume.stop()
+        await_probe(restarted, SERVING, 503, text=b"down")
+
+        # It serves again when the volume returns, even if that is full.
+        volume.argv += ["--reserve", "1000T"]
+        volume.start()
+        await_probe(restarted, SERVING, 200, text=b"full")
 
     def test_an_offline_volume_takes_a_master_out_of_service_but_a_full_volume_does_not(self):
         cluster = self.serving_cluster()

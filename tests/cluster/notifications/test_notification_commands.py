@@ -59,6 +59,9 @@ class BucketAndStatus(ClusterTest):
                 refusal = self.run_bucket("--create", "--notify", targets, exit_status=2)
                 self.assertIn("--notify: ", refusal.stderr)
 
+        # None of those commands has created the bucket.
+        self.assertIn("bucket does not exist", self.run_bucket(exit_status=1).stderr)
+
     def test_notify_ignores_case_spaces_and_repetitions(self):
         created = self.run_bucket("--create", "--notify", "First, second,first")
 
