@@ -17,9 +17,15 @@ QUICK_CLEANUP = ("--orphan-after", "1ms", "--grace", "100ms")  # Unknown files m
 
 
 class KeepingTest(ClusterTest):
-    def wait_for_reason(self, store, text):
-        wait_for("the volume's reason has " + text,
-                 lambda: text in store.admin("/admin/volumes")["volumes"][0]["why"])
+    def restart_master_with_a_new_index(self, store):
+        """The master then represents another store."""
+        store.master.stop()
+        os.rename(store.path("index"), store.path("first"))
+        store.start_master(ready=False)
+
+    def wait_until_the_volume_is_foreign(self, store):
+        wait_for("the master reports that the volume belongs to another store",
+                 lambda: "belongs to store" in store.admin("/admin/volumes")["volumes"][0]["why"])
 
     def test_a_volume_with_objects_below_a_path_cannot_be_claimed(self):
         """Another store cannot claim a volume with objects below a path. Unrelated files do not count."""
@@ -38,10 +44,8 @@ class KeepingTest(ClusterTest):
         self.expect(store.put("/a/b", b"value"), 201)
 
         # A master with a new index cannot claim it.
-        store.master.stop()
-        os.rename(store.path("index"), store.path("first"))
-        store.start_master(ready=False)
-        self.wait_for_reason(store, "belongs to store")
+        self.restart_master_with_a_new_index(store)
+        self.wait_until_the_volume_is_foreign(store)
         self.expect(fetch("PUT", store.url + "/x/y", b"mine"), 503)
 
     def test_a_lost_volume_that_returns_under_another_address_keeps_its_objects(self):
@@ -62,11 +66,13 @@ class KeepingTest(ClusterTest):
         store.run_larder("add-volume", back.address)
         wait_for("the volume is used", lambda: list(volume_states(store).values()).count("up") == 2)
 
-        for _ in range(2):  # The first audit may have begun without this volume.
+        def run_audit():
             rounds = store.admin("/admin/status")["audit"]["rounds"]
             self.expect(fetch("POST", store.url + "/admin/scrub"), 204)
-            wait_for("an audit is over",
-                     lambda rounds=rounds: store.admin("/admin/status")["audit"]["rounds"] > rounds)
+            wait_for("an audit is over", lambda: store.admin("/admin/status")["audit"]["rounds"] > rounds)
+
+        run_audit()
+        run_audit()  # The first audit may have begun without this volume.
         store.settle()  # The audit has taken the file back, and a repair moves it to where it belongs.
         self.assertEqual(self.expect(store.get("/a/b"), 200).body, b"value")
         self.assertEqual(len(store.record("/a/b")["volumes"]), 1)
@@ -78,6 +84,7 @@ class KeepingTest(ClusterTest):
         volume = store.volumes[0]
         store.catch_up()
 
+        # The test saves the index, and the owner file of one disk.
         store.master.stop()
         shutil.copytree(store.path("index"), store.path("copy"))
         owner = next(pathlib.Path(volume.dir).glob("sv*/.larder/owner"))
@@ -94,7 +101,8 @@ class KeepingTest(ClusterTest):
         shutil.rmtree(store.path("index"))
         os.rename(store.path("copy"), store.path("index"))
         store.start_master(ready=False)
-        wait_for("it counts as restored", lambda: store.admin("/admin/status")["restored"])
+        wait_for("the master notices that its index is an older copy",
+                 lambda: store.admin("/admin/status")["restored"])
         store.master.stop()
         volume.stop()
         self.assertEqual(owner.read_text(), before)
@@ -112,17 +120,15 @@ class KeepingTest(ClusterTest):
         store.start_master()
 
         # A master with a new index finds that the volume is foreign.
-        store.master.stop()
-        os.rename(store.path("index"), store.path("first"))
-        store.start_master(ready=False)
-        self.wait_for_reason(store, "belongs to store")
+        self.restart_master_with_a_new_index(store)
+        self.wait_until_the_volume_is_foreign(store)
 
         def state():
             return store.admin("/admin/volumes")["volumes"][0]["state"]
 
         # While nginx refuses every request, the volume counts as down, and not as free.
         flag.touch()
-        wait_for("it is noticed", lambda: state() != "foreign")
+        wait_for("the master notices the refusals", lambda: state() != "foreign")
         self.assertEqual(state(), "down")
         flag.unlink()
         wait_for("it is foreign again", lambda: state() == "foreign")
