@@ -1,5 +1,36 @@
-/* Sends a request through the real routing and the real access decision of either API. The store
- * has one bucket with settings, "b", and a row of a table describes its state. */
+/*
+ * The fixture of master_access_*.c, which test who may send which request, on both APIs. The store
+ * has one bucket with settings, "b", and a row of a table describes its state.
+ *
+ * expect() sends one request through the real routing and access decision. A row has a name, the
+ * expected `outcome`, the `request`, and optionally the sender. The outcome is ALLOWED, REFUSED,
+ * MISSING, LATER (try again), an error code of S3, or the text that the request stores. Requests
+ * come from 10.1.2.3, and use the S3 API unless `api` is NATIVE or BOTH.
+ *
+ * The sender (`by`) is anonymous by default. The access keys have these permissions:
+ *
+ *   root      manages access keys   writer    reads and writes /b/   cdn       downloads from /b/
+ *   admin     admin of the store    uploader  writes /b/             home      uses only /b/home/
+ *   owner     admin of /b/          reader    reads and lists /b/    stranger  admin of /other/
+ *   monitor   reads the metrics
+ *
+ * The other members of a row are:
+ *
+ *   aws, minio     The sender is "ann", who has these policies in the dialect of AWS or MinIO.
+ *   job, session   The sender's service account "job", or a session, signs instead. It has this
+ *                  policy of its own, or none if the text is empty.
+ *   anonymous      The permissions of the access key "anonymous", which unsigned requests use.
+ *   policy, acl, ownership, block   The settings of the bucket "b". `block` is its public access
+ *                  block. An ACL is written "OWNER PERMISSION:GRANTEE ...".
+ *   object         The stored headers of every object. The version "null" has none.
+ *   lookup         The result of looking up the object, or the marker that records the bucket.
+ *   then           The handler that continues an S3 request after it has been authorized.
+ *   why            A part of the expected message or response body.
+ *   logged         The expected denial in the access log, as "ACTION,POLICY,STATEMENT".
+ *
+ * ALLOW() and DENY() make a policy's statements, with TO() for the actions, ON() for the resource,
+ * and PROVIDED() or WHEN() for a condition.
+ */
 #ifndef LARDER_TESTS_FLOW_ACCESS_FIXTURE_H
 #define LARDER_TESTS_FLOW_ACCESS_FIXTURE_H
 
@@ -8,7 +39,11 @@
 
 #include "common/access/secret.h"
 #include "common/format/network/scheme.h"
+#include "common/format/objects/lost_label.h"
+#include "common/format/objects/properties.h"
+#include "common/format/objects/tags.h"
 #include "common/http/server/http_conn.h"
+#include "common/protocol/routes.h"
 #include "master/accounts/accounts.h"
 #include "master/api/permit.h"
 #include "master/buckets/access_settings.h"
@@ -19,12 +54,17 @@
 #include "master/objects/catalog.h"
 #include "master/objects/stored.h"
 #include "master/router.h"
+#include "master/s3/acls.h"
 #include "master/s3/allows.h"
 #include "master/s3/buckets/bucket_settings.h"
 #include "master/s3/dispatch.h"
+#include "master/s3/importing.h"
+#include "master/s3/objects/properties.h"
+#include "master/s3/objects/versions.h"
 #include "master/s3/operations.h"
 #include "master/s3/s3.h"
 #include "tests/unit/policy_fixture.h"
+#include "tests/unit/rows.h"
 
 /* An outcome is one of these, another error code of S3, or the text that the request stores. */
 #define ALLOWED "allowed"
@@ -67,13 +107,13 @@ static struct bucket_settings bucket;
 static struct buf outcome, message;
 static bool has_caught_up;
 
-static void conclude(const char *what, const char *why)
+static inline void conclude(const char *what, const char *why)
 {
     buf_adds(&outcome, what);
     buf_adds(&message, or_else(why, ""));
 }
 
-static void conclude_status(enum status st, const char *why)
+static inline void conclude_status(enum status st, const char *why)
 {
     conclude(st == ST_DENIED || st == ST_UNSIGNED || st == ST_SIGNATURE ? REFUSED
              : st == ST_NOT_FOUND                                       ? MISSING
@@ -163,7 +203,7 @@ FAKE(void, gate_resume_eager, struct worker *worker, struct http_request *req, g
     serve(worker, req, route);
 }
 
-static void set_setting(struct bucket_settings *to, enum setting setting, const char *text)
+static inline void set_setting(struct bucket_settings *to, enum setting setting, const char *text)
 {
     struct setting_error error;
     to->number++;
@@ -172,7 +212,7 @@ static void set_setting(struct bucket_settings *to, enum setting setting, const 
     ck_assert_msg(ok, "%s: %s", text, error.why);
 }
 
-static void make_settings(struct bucket_settings *to, const struct row *row)
+static inline void make_settings(struct bucket_settings *to, const struct row *row)
 {
     SCOPED_BUF policy = BUF_INIT, block = BUF_INIT;
     *to = (struct bucket_settings){
@@ -194,7 +234,7 @@ static void make_settings(struct bucket_settings *to, const struct row *row)
     }
 }
 
-static void free_settings(struct bucket_settings *settings)
+static inline void free_settings(struct bucket_settings *settings)
 {
     for (enum setting i = 0; i < SETTING_COUNT; i++) {
         if (settings->parsed[i])
@@ -205,7 +245,7 @@ static void free_settings(struct bucket_settings *settings)
 
 /* --- The sender --- */
 
-static void *parse_stored(const char *text, const char *dialect)
+static inline void *parse_stored(const char *text, const char *dialect)
 {
     char why[POLICY_WHY];
     struct policy *policy = policy_parse_stored(text, dialect, NULL, why);
@@ -213,8 +253,8 @@ static void *parse_stored(const char *text, const char *dialect)
     return policy;
 }
 
-static void add_entry(struct buf *lines, const char *name, const char *detail, const char *value,
-                      const char *statements)
+static inline void add_entry(struct buf *lines, const char *name, const char *detail,
+                             const char *value, const char *statements)
 {
     buf_addf(lines, "%s secret download " DETAILS_MARK " %s%s", name, detail, value);
     if (*statements) {
@@ -224,7 +264,7 @@ static void add_entry(struct buf *lines, const char *name, const char *detail, c
     buf_addc(lines, '\n');
 }
 
-static void add_accounts(struct credentials *credentials, const struct row *row)
+static inline void add_accounts(struct credentials *credentials, const struct row *row)
 {
     SCOPED_BUF lines = BUF_INIT;
     buf_adds(&lines, ACCOUNTS);
@@ -244,7 +284,7 @@ static void add_accounts(struct credentials *credentials, const struct row *row)
     ck_assert_msg(credentials_replace(credentials, &lines, NULL), "%s", row->name);
 }
 
-static struct account *find_sender(struct credentials *credentials)
+static inline struct account *find_sender(struct credentials *credentials)
 {
     const char *name = current->job ? "job" : current->aws || current->minio ? "ann" : current->by;
     struct account *account;
@@ -334,8 +374,8 @@ FAKE(void, s3_respond, struct s3 *s3, int status UNUSED)
 
 /* --- Requests --- */
 
-static void serve_native(struct worker *worker UNUSED, struct http_request *req UNUSED,
-                         const struct route *route UNUSED)
+static inline void serve_native(struct worker *worker UNUSED, struct http_request *req UNUSED,
+                                const struct route *route UNUSED)
 {
     conclude(ALLOWED, NULL);
 }
@@ -349,12 +389,12 @@ FAKE(void, permit_start_eager, struct worker *worker, struct http_request *req,
         &(struct permit_next){serve_native, serve_native, next->route, next->stays_here});
 }
 
-static void serve_s3(struct s3 *s3 UNUSED)
+static inline void serve_s3(struct s3 *s3 UNUSED)
 {
     conclude(ALLOWED, NULL);
 }
 
-static void send_s3(struct worker *worker, struct http_request *req)
+static inline void send_s3(struct worker *worker, struct http_request *req)
 {
     struct s3 s3 = {.worker = worker,
                     .req = req,
@@ -374,7 +414,7 @@ static void send_s3(struct worker *worker, struct http_request *req)
     buf_free(&s3.xml);
 }
 
-static void expect_on(enum api api, struct worker *worker, const struct row *row)
+static inline void expect_on(enum api api, struct worker *worker, const struct row *row)
 {
     static struct http_conn connection = {.peer = "10.1.2.3:80"};
     struct http_request req = {.conn = &connection};
@@ -399,7 +439,7 @@ static void expect_on(enum api api, struct worker *worker, const struct row *row
     buf_free(&req.headers);
 }
 
-static void expect(const struct row *row)
+static inline void expect(const struct row *row)
 {
     static struct config config;
     const struct policy_reader reader = {parse_stored, policy_kind.free};
@@ -418,6 +458,96 @@ static void expect(const struct row *row)
     free_settings(&bucket);
     credentials_free(master.credentials);
     current = NULL;
+}
+
+/* --- The notation of the rows --- */
+
+/* A request is a method, a path with its query, and a line per header. */
+#define GET               "GET /b/k"
+#define PUT               "PUT /b/k"
+#define DELETE            "DELETE /b/k"
+#define VERSION           "versionId=1v"
+#define COPY              "PUT /b/copy?from=/b/k"
+#define WITH_PUBLIC_ACL   "\nx-amz-acl: public-read"
+#define WITH_PRIVATE_ACL  "\nx-amz-acl: private"
+#define WITH_GRANT_TO_CDN "\nx-amz-grant-read: id=cdn"
+#define WITH_TAG          "\nx-amz-tagging: team=red"
+
+/* These are stored headers of an object. */
+#define TAGGED_RED        "Larder-Tags: team=red\n"
+#define LOST_TAGS         PROPERTY_TAGS ": " TAGS_LOST "\n"
+#define PUBLICLY_READABLE "Larder-Acl: owner READ:*all\n"
+
+/* These make statements. Those with ANYONE are for the policy of a bucket. */
+#define EVERYTHING            TO("*") ON("*")
+#define ALLOW_ONLY(action)    ALLOW(TO(action) ON("*"))
+#define ALLOW_ALL_BUT(action) ALLOW(EVERYTHING) DENY(TO(action) ON("*"))
+#define ALLOW_ANYONE(action)  ALLOW(ANYONE TO(action) ON("*"))
+#define DENY_ANYONE(action)   DENY(ANYONE TO(action) ON("*"))
+
+/* Conditions, and other settings of a row. */
+#define IF_STORED_TAG_IS_RED    PROVIDED("StringEquals", "s3:ExistingObjectTag/team", "red")
+#define IF_SENT_TAG_IS_RED      PROVIDED("StringEquals", "s3:RequestObjectTag/team", "red")
+#define IF_ASSUMED_ROLE         PROVIDED("StringEquals", "aws:PrincipalType", "AssumedRole")
+#define SSE_C_HEADER            "x-amz-server-side-encryption-customer-algorithm"
+#define IF_NO_SSE_C_KEY         PROVIDED("Null", "s3:" SSE_C_HEADER, "true")
+#define IF_UNENCRYPTED          PROVIDED("Null", "s3:x-amz-server-side-encryption", "true")
+#define IF_FROM(net)            PROVIDED("IpAddress", "aws:SourceIp", net)
+#define BLOCK(name)             "<" name ">true</" name ">"
+#define RESTRICT_PUBLIC_BUCKETS BLOCK("RestrictPublicBuckets")
+#define OWNER_ENFORCED          "BucketOwnerEnforced"
+#define ACLS_ON                 "ObjectWriter"
+
+/* This is the outcome of a request that succeeds without storing an ACL. */
+#define STORES_NO_ACL ""
+
+/* --- What handlers do once their request has been authorized --- */
+
+/* conclude() records the outcome and the message that expect() compares with the `current` row. */
+
+static inline struct stored object_of(const struct s3 *s3)
+{
+    return (struct stored){
+        .key = s3->key, .version = s3_version(s3), .meta.headers = or_else(current->object, "")};
+}
+
+/* The source of a copy is the object /b/source. */
+static inline struct stored source_of(const struct s3 *s3)
+{
+    struct stored source = object_of(s3);
+    ck_assert(!key_from_bytes(&source.key, "/b/source", strlen("/b/source")));
+    return source;
+}
+
+FAKE(void, s3_find_properties_eager, struct s3 *s3,
+     void (*found)(struct s3 *, const struct stored *))
+{
+    const struct stored object = object_of(s3);
+    found(s3, &object);
+}
+
+FAKE(void, s3_change_property, struct s3 *s3 UNUSED, const char *name UNUSED, const char *value,
+     int status UNUSED)
+{
+    conclude(value, NULL);
+}
+
+FAKE(void, s3_change_settings, struct s3 *s3 UNUSED, const struct settings_change *change,
+     int status UNUSED)
+{
+    conclude(or_else(change->text[SETTING_ACL], ""), change->text[SETTING_OWNERSHIP]);
+}
+
+static inline void run_real_handler(struct s3 *s3)
+{
+    s3->operation->start(s3);
+}
+
+static inline void check_s3_copy(struct s3 *s3)
+{
+    const struct stored source = source_of(s3);
+    if (s3_check_readable(s3, &source, current->lookup) && s3_check_inherited_tags(s3, &source))
+        conclude(ALLOWED, NULL);
 }
 
 #endif

@@ -1,7 +1,24 @@
 /*
- * The master "a:1" of a cluster, with all its threads, on a fake index, etcd and clock. The other
- * masters exist only as keys in etcd. A test calls prepare(), changes what it needs, and calls
- * start(). The index and the log then end at HEAD, and --session-ttl is 3 seconds.
+ * The fixture of master_cluster_*.c, which test the decisions of a master in a cluster. A test
+ * calls prepare(), changes what it needs, and calls start(). The other masters exist only as keys
+ * in etcd and as fake responses.
+ *
+ * The master "a:1" runs with all its threads on a fake clock. `node` is its state, `db` is its
+ * index, `server` and `fake_etcd` are etcd, and `others` sets how the other masters respond.
+ * prepare() resets all of them, so that the index and the log end at the change HEAD (100), and
+ * --session-ttl is 3 seconds. elapse() runs the threads for some milliseconds, freeze() stops a
+ * thread, and poll_now() runs the election thread at once. put() writes these keys of etcd:
+ *
+ *   /writer            The leader's address. The leader "b:1" has the lease OTHER_LEASE (7).
+ *   /head              The number of the last change in the log.
+ *   /store             The ID of the store to which the log belongs.
+ *   /members/MASTER    The status of a running master, as JSON.
+ *   /positions/MASTER  The last change on that master's disk, and the abilities of its release.
+ *
+ * A term is one period of leadership, and `db.term` is 0 unless this master has one. A read lease
+ * lets the leader serve reads without asking etcd, for 250 ms after it sent a successful poll or
+ * append. A leader is parked if its term has ended while etcd is full: it keeps the leader key, but
+ * refuses writes.
  */
 #ifndef LARDER_TESTS_FLOW_CLUSTER_FIXTURE_H
 #define LARDER_TESTS_FLOW_CLUSTER_FIXTURE_H
@@ -12,9 +29,11 @@
 
 #include "common/base/json.h"
 #include "common/checkpoint/checkpoint_load.h"
+#include "common/format/index_keys.h"
 #include "common/http/client/http_fetch.h"
 #include "master/cluster/member.h"
 #include "master/cluster/one_machine_uploads.h"
+#include "master/cluster/peer_check.h"
 #include "master/cluster/self_check.h"
 #include "master/index/clock.h"
 #include "master/index/lineage.h"
@@ -25,6 +44,7 @@
 #include "tests/flow/fakes/fake_etcd.h"
 #include "tests/flow/fakes/fake_thread.h"
 #include "tests/unit/fake.h"
+#include "tests/unit/rows.h"
 
 enum { HEAD = 100, OTHER_LEASE = 7, MEMBERS = 3 };
 
@@ -333,7 +353,7 @@ static struct {
     bool has_alarm, is_emptied, is_pinned, lacks_quorum[MEMBERS];
 } server;
 
-static void remove_key(struct fake_key *key)
+static inline void remove_key(struct fake_key *key)
 {
     free(key->value);
     free(key->before);
@@ -341,7 +361,7 @@ static void remove_key(struct fake_key *key)
     fake_etcd.revision++;
 }
 
-static void end_lease(int64_t lease)
+static inline void end_lease(int64_t lease)
 {
     for (size_t i = fake_etcd.count; lease && i--;)
         if (fake_etcd.keys[i].lease == lease)
@@ -350,7 +370,7 @@ static void end_lease(int64_t lease)
         server.lease = 0;
 }
 
-static void delay_response(const struct etcd *etcd)
+static inline void delay_response(const struct etcd *etcd)
 {
     if (server.delay_ms && (etcd == node->etcds[ELECTION] || etcd == node->etcd))
         elapse(server.delay_ms);
@@ -475,19 +495,19 @@ bool etcd_succeeds(struct etcd *etcd, const char *path, const char *request, uns
 
 /* --- Setting the scene --- */
 
-static void put(const char *key, const char *value, int64_t lease)
+static inline void put(const char *key, const char *value, int64_t lease)
 {
     fake_put(key, value, strlen(value), lease);
 }
 
-static const char *value_of(const char *key)
+static inline const char *value_of(const char *key)
 {
     const struct fake_key *found = fake_key_find(key);
     return found ? found->value : "";
 }
 
 /* Lets another leader append the changes from `first` to `last`, in term 1. */
-static void put_entry(uint64_t first, uint64_t last)
+static inline void put_entry(uint64_t first, uint64_t last)
 {
     char text[OPLOG_KEY_MAX];
     SCOPED_BUF bytes = BUF_INIT;
@@ -500,7 +520,7 @@ static void put_entry(uint64_t first, uint64_t last)
     put("/head", text, 0);
 }
 
-static void stop(void)
+static inline void stop(void)
 {
     self_check_stop(self.self_check);
     cluster_free(node);
@@ -512,7 +532,7 @@ static void stop(void)
     fake_etcd_clear();
 }
 
-static void prepare(void)
+static inline void prepare(void)
 {
     stop();
     fake_now = 3600000;
@@ -537,39 +557,88 @@ static void prepare(void)
 }
 
 /* The threads first run in the next elapse(). */
-static void start(void)
+static inline void start(void)
 {
     self.self_check = self_check_start(&self);
     ck_assert(self.self_check && !cluster_start(node, 1));
 }
 
 /* A thread that is held gets no turns, as if it were stuck in a request. */
-static void hold(enum cluster_thread thread, bool is_held)
+static inline void hold(enum cluster_thread thread, bool is_held)
 {
     struct fake_thread *fake = fake_thread_of(&node->threads[thread]);
     ck_assert(fake);
     fake->is_held = is_held;
 }
 
-static void poll_now(void)
+static inline void poll_now(void)
 {
     thread_wake(&node->threads[ELECTION]);
     elapse(0);
 }
 
-static void start_as_leader(void)
+static inline void start_as_leader(void)
 {
     start();
     elapse(300);
     ck_assert(cluster_may_write(node));
 }
 
-static void start_as_follower(void)
+static inline void start_as_follower(void)
 {
     put("/writer", "b:1", OTHER_LEASE);
     start();
     elapse(300);
     ck_assert(!cluster_may_write(node));
 }
+
+/* --- Times, steps and checks that the tests share --- */
+
+enum {
+    LEASE_MS = 2700, /* The master relies on its lease in etcd for 90% of --session-ttl. */
+    READ_LEASE_MS = 250,
+    TERM_DELAY_MS = 300, /* A new leader waits this long for its predecessor's read lease to end. */
+    ETCD_DELAY_MS = 40,  /* Some tests delay each response of etcd by this time. */
+    NO_LEASE = 0,        /* A key of etcd without a lease never expires. */
+};
+
+/* A frozen thread gets no turns, as if it were stuck in a request. */
+static inline void freeze(enum cluster_thread thread)
+{
+    hold(thread, true);
+}
+
+static inline void thaw(enum cluster_thread thread)
+{
+    hold(thread, false);
+}
+
+static inline bool has_term(void)
+{
+    return db.term != 0;
+}
+
+static inline bool etcd_has(const char *key)
+{
+    return fake_key_find(key) != NULL;
+}
+
+/* Appends an entry that counts as two changes. For the key INDEX_SEQUENCE, the value makes it a
+ * long skip of sequence numbers, which old releases cannot decode. */
+static inline enum status append_two_changes(uint64_t term, const char *key)
+{
+    const char *value = "9000000000";
+    const uint32_t changes = 2;
+    SCOPED_BUF ops = BUF_INIT;
+    entry_add_op(&ops, "", key, strlen(key), value, strlen(value));
+    return cluster_log(node)->append(node, term, HEAD + 1, changes, &ops);
+}
+
+/* These make a follower's status in /members/. A witness is a follower that reports, with MISSES_A,
+ * that it cannot reach this master. */
+#define FOLLOWS(members) "{\"role\":\"follower\"" members "}"
+#define SICK(name)       ",\"sick\":\"" name "\""
+#define REACHES_ALL      ",\"unreachable\":[]"
+#define MISSES_A         ",\"unreachable\":[\"c:9\",\"a:1\"]"
 
 #endif
