@@ -217,21 +217,26 @@ class Targets(NotificationTest, ShardsTest):
         self.assertEqual(event.headers["authorization"], "Bearer token")
 
     def test_an_invalid_file_is_reported_and_the_old_targets_stay_in_use(self):
-        cluster = self.notifying_store()
+        # The targets in use come from a reload, so they differ from those at the master's start.
+        cluster = self.notifying_store(status=503)
+        self.put("waiting")
+        moved = Receiver(self)
+        write_targets(self.targets, app=moved.url + " token", second=moved)
+        moved.wait(count=1)
 
-        # The first line is valid, but it must not take effect either.
-        refusing = Receiver(self, status=503)
-        write_targets(self.targets, app=refusing, second="app.example")
+        # The first line is valid, but its return to the refusing receiver must not take effect either.
+        write_targets(self.targets, app=self.receiver, second="app.example")
         self.wait_problem(cluster.master, "--webhooks file could not be reloaded")
         wait_for_log(cluster.master, "line 2: the URL must begin with http")
 
         self.put("after-a-mistake")
-        (event,) = self.receiver.wait(count=1)
-        self.assertEqual(event.key, self.bucket + "/after-a-mistake")
+        moved.wait(count=2)
 
-        # A valid file ends the report.
-        write_targets(self.targets, second=self.receiver)
+        # A valid file ends the report. Each event has arrived, in the order of the changes.
+        write_targets(self.targets, app=moved)
         self.wait_problem(cluster.master, "--webhooks file could not be reloaded", is_reported=False)
+        keys = [event.key for event in self.all_events(cluster.master, moved)]
+        self.assertEqual(keys, [self.bucket + "/waiting", self.bucket + "/after-a-mistake"])
 
     def test_the_events_for_a_removed_target_wait_until_it_returns(self):
         cluster = self.notifying_store()

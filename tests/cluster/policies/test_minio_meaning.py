@@ -304,6 +304,12 @@ class Translation(ImportTest):
 
     def test_an_exception_from_a_deny_counts_only_if_addresses_are_trusted(self):
         private = self.bucket_name + "/priv*"
+
+        # An earlier import has opened the private folder, so the next one must close it again.
+        earlier_grant = for_all("Allow", "GetObject", private, Condition={"IpAddress": LOCAL_CLIENTS})
+        self.import_policy([earlier_grant], "--replace-settings", "--trust-source-ip")
+        self.ok(self.anonymous.get(self.private_key))
+
         self.assert_private_is_closed_until_addresses_are_trusted(
             for_all("Allow", "GetObject", private),
             for_all("Deny", "GetObject", private, Condition={"NotIpAddress": LOCAL_CLIENTS}))

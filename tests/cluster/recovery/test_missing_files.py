@@ -88,7 +88,9 @@ class MissingFilesTest(HealingTest):
     def test_missing_files_cannot_be_combined_with_repair(self):
         store = self.new_cluster(volumes=1, subvolumes=1)
 
-        store.run_larder("verify", "--missing-files", "--repair", exit_status=2)
+        refusal = store.run_larder("verify", "--missing-files", "--repair", exit_status=2)
+
+        self.assertIn("--missing-files only prints paths", refusal.stderr)
 
     def test_the_file_of_a_deleted_predecessor_is_set_aside(self):
         store = self.new_cluster(volumes=1, subvolumes=1, master_options=["--grace", "0s"])

@@ -250,4 +250,6 @@ class Server(ServerTest):
         shutil.rmtree(store / "a/index")
         store.start("a", "--replace", "a")
 
-        self.assertEqual(store.run_larder("lost").stdout, "unreadable   /key\n")
+        lost = store.run_larder("lost")
+        self.assertEqual(lost.stdout, "unreadable   /key\n")
+        self.assertEqual(lost.stderr, "")

@@ -53,7 +53,9 @@ class Secrets(ServerTest):
         # The store still has its secrets, so it starts again.
         store.stop()
         store.start(*args)
-        self.assertEqual(store.run_larder("get", "/key").stdout, "value")
+        download = store.run_larder("get", "/key")
+        self.assertEqual(download.stdout, "value")
+        self.assertEqual(download.stderr, "")
 
 
 class Verdicts(OldDiskTest):

@@ -27,13 +27,13 @@ class SurplusTest(ClusterTest):
         # These are the key's locations in order of preference, so the fourth is only a substitute.
         places = placement(key, store.names())
         first, second, third, fourth = (store.volume_of(place) for place in places)
+        _, place_on_second, _, place_on_fourth = places
         preferred_places = places[:3]
 
         # The object is written while two of its three preferred volumes are down.
         self.kill_volumes(store, first, third)
         self.expect(store.put(key, b"value"), 201)
-        volumes_with_a_replica = [store.volume_of(place) for place in store.places_with(key)]
-        self.assertCountEqual(volumes_with_a_replica, [second, fourth])
+        self.assertCountEqual(store.places_with(key), [place_on_second, place_on_fourth])
         store.master.kill()
         store.start_master()
         store.client.close()

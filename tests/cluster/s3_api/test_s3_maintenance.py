@@ -60,6 +60,9 @@ class PlainTest(S3Test):
         self.expect(cluster.request("PUT", "/p/c", query="from="), 400)
         self.expect(cluster.request("PUT", "/p/c", query="from=" + internal_record), 400)
 
+        # The refused copies have stored nothing.
+        self.assertEqual(cluster.list("/p/")["keys"], ["/p/a", "/p/d/b"])
+
     def test_a_relayed_get_has_the_headers_and_supports_conditions_and_ranges(self):
         cluster = self.start_store_with_a_copy()
         self.expect(cluster.request("GET", "/p/d/b", follow=False), 302)

@@ -73,6 +73,10 @@ class UploadTest(S3Test):
         self.assert_s3_error(complete_with((1, b"a"), (2, b"b")), 400, "EntityTooSmall")
         self.assert_s3_error(self.s3.complete(key + "2", upload, [b"a"]), 404, "NoSuchUpload")
 
+        # The upload is still open, and has both parts.
+        listing = self.ok(self.s3.get(key, uploadId=upload))
+        self.assertEqual(texts(listing, "Part/PartNumber"), ["1", "2"])
+
     def test_a_part_number_must_be_between_1_and_10000(self):
         key = self.bucket + "/k"
         upload = self.begin_multipart(key, [b"a", b"b"])

@@ -242,7 +242,7 @@ class AccessLog(LifecycleTest, ShardsTest):
 
     def test_a_flood_of_refusals_displaces_no_change(self):
         log, options = self.log_options()
-        self.start_s3_store(*options, "--access-log-size", "128KiB", volumes=1)
+        cluster = self.start_s3_store(*options, "--access-log-size", "128KiB", volumes=1)
         long_key = self.bucket + "/" + "x" * 900
         await_line(log, "changes", operation="CreateBucket")
 
@@ -255,6 +255,9 @@ class AccessLog(LifecycleTest, ShardsTest):
         self.assertEqual(len(list(log.glob("other*"))), 4)
         self.assertLessEqual(sum(path.stat().st_size for path in log.glob("other*")), 64 << 10)
         await_line(log, "changes", operation="CreateBucket")
+
+        # The lines that the rotation has removed do not count as dropped.
+        self.assertEqual(metric(cluster.master, DROPPED), 0)
 
     def test_a_failing_or_hanging_disk_costs_lines_but_delays_no_request(self):
         log, options = self.log_options()

@@ -93,17 +93,24 @@ class ClaimPolicies(WebIdentityTest):
         check_sign_in(id_token_lacks=["preferred_username"], userinfo_requests_so_far=1)
         check_sign_in(id_token_lacks=["preferred_username", "groups"], userinfo_requests_so_far=2)
 
+    def sign_in_once_with_a_correct_userinfo(self):
+        """A later sign-in must not reuse the user name that the master learns here."""
+        session = self.sign_in_at_console(id_token_lacks=["preferred_username"])
+        self.expect(session.get("/home/ann/", list=""), 200)
+
     def test_userinfo_about_another_subject_grants_nothing(self):
         self.set_home_policy(*HOME_FOLDERS)
+        self.sign_in_once_with_a_correct_userinfo()
         self.issuer.userinfo = {"sub": "id-of-bob"}
 
         session = self.sign_in_at_console(id_token_lacks=["preferred_username"])
 
-        self.assertEqual(self.issuer.requests["/userinfo"], 1)
+        self.assertEqual(self.issuer.requests["/userinfo"], 2)  # Each sign-in has asked once.
         self.expect(session.get("/home/ann/", list=""), 403)
 
     def test_a_failure_of_userinfo_grants_nothing(self):
         self.set_home_policy(*HOME_FOLDERS)
+        self.sign_in_once_with_a_correct_userinfo()
         self.issuer.responses["/userinfo"] = 500, {}, {}
 
         session = self.sign_in_at_console(id_token_lacks=["preferred_username"])

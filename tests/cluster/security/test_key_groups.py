@@ -294,6 +294,7 @@ class Files(ServerTest):
             rewritten = mirror.read_text().splitlines()
             for line in lines:
                 self.assertIn(line, rewritten)
+            self.assertGreater(len(rewritten), len(lines))  # The mirror also has its other lines.
 
         self.assertIn("Members:   ann\n", store.run_larder("key", "group", "show", "staff").stdout)
         # The server would have saved a mirror under such a name if the store had refused a part of it.

@@ -334,6 +334,9 @@ class OneMaster(PolicyTest, S3Test):
         check("add bob --policy home --bucket b", exit_status=2, says="either")
         check("add ann --update --permissions read", exit_status=1, says="give both")
 
+        # Ann still has both policies.
+        self.assertRegex(self.run_key("list").stdout, r"ann +policy +\(policies: home,hidden\)")
+
     def test_a_rotation_keeps_the_policies_and_plain_permissions_replace_them(self):
         self.start_store()
 

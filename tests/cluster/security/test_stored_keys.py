@@ -127,6 +127,7 @@ class OneMaster(KeysTest, BackupTest):
         refusal = self.run_key(master, "remove", "monitor", exit_status=1)
 
         self.assertIn("credentials file defines", refusal.stderr)
+        self.assertEqual(self.status(master, MONITOR), 200)
 
     def test_an_expiry_a_rotation_and_a_removal_take_effect_at_once(self):
         master = self.start_store().master
