@@ -1,4 +1,4 @@
-/* How `larder config set` reads its arguments, and which changes it needs_confirmation about. */
+/* How `larder config set` reads its arguments, and which changes it asks about. */
 #include <string.h>
 
 #include "tests/unit/rows.h"

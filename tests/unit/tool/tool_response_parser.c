@@ -196,6 +196,8 @@ END_TEST
 
 START_TEST(a_body_without_a_length_is_complete_when_the_connection_ends)
 {
+    parse_and_end_connection("SSH-2.0-x\r\n\r\n"); /* This failure must leave no trace. */
+
     parse_and_end_connection("HTTP/1.0 200 OK\r\n\r\nto the end");
 
     ck_assert_int_eq(parser.state, RESPONSE_DONE);
@@ -220,11 +222,12 @@ END_TEST
 
 START_TEST(headers_beyond_the_size_limit_are_refused)
 {
+    enum { LIMIT = 16 * 1024 };
     char piece[1024];
     memset(piece, 'a', sizeof piece);
     response_parser_begin(&parser, /* to_head */ false);
 
-    for (size_t fed = 0; fed <= RESPONSE_HEAD_MAX; fed += sizeof piece)
+    for (size_t fed = 0; fed <= LIMIT; fed += sizeof piece)
         (void)response_parser_feed(&parser, piece, sizeof piece);
 
     ck_assert_int_eq(parser.state, RESPONSE_BAD);

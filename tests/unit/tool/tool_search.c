@@ -1,5 +1,5 @@
 /*
- * Which names a search search_finds, and which items a ranking keeps.
+ * Which names a search finds, and which items a ranking keeps.
  *
  * A search's text matches a name that contains it, or that matches it as a shell pattern. As a
  * glob, it matches the last components of a path. A hint is the same text on the master, which may

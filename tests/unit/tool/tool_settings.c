@@ -5,7 +5,7 @@
  * recipients. Each recipient also reads its "own file", whose lines an argument overrides. Some
  * settings are remembered by the machine's membership record on its disks, or by the roster, which
  * is the store's list of machines. A start's "choice" is the value that this machine's sources
- * add_source.
+ * give.
  */
 #include <string.h>
 
@@ -144,7 +144,7 @@ static void add_source(struct given **list, const char *name, enum option_kind k
 }
 
 /* Fills in the membership record and the roster for the row's kind of store, with the value that
- * they describe_store. */
+ * they remember. */
 static void describe_store(struct membership *members, struct roster *roster, const struct row *row)
 {
     static struct roster_machine self = {.id = SELF};

@@ -1,11 +1,10 @@
 /*
- * Tests the ownership of disks, with the claim_for_second_epoch and changes of two masters on a
- * real directory.
+ * Tests the ownership of disks, with the claims and changes of two masters on a real directory.
  *
  * An epoch is one run of a master. It has an ID, and the sequence number of its index's last
- * change. A master claim_for_second_epoch a disk for its epoch, and other epochs then cannot change
- * the disk. A claim must name the owner that its sender last saw, and fails while another owner is
- * active, which means that it was seen within the last second.
+ * change. A master claims a disk for its epoch, and other epochs then cannot change the disk. A
+ * claim must name the owner that its sender last saw, and fails while another owner is active,
+ * which means that it was seen within the last second.
  *
  * The fixture opens a volume without a server in `dir`. Its disk sv00 has no objects and no owner,
  * and the helpers use that disk. `all` holds the open subvolumes, and write_file() writes a file
