@@ -3,6 +3,7 @@
 #define LARDER_TESTS_UNIT_SUITE_H
 
 #include <check.h>
+#include <stdio.h>
 
 /* check records the location of every assertion that passes, which costs a system call. A property
  * test passes millions of them, so only every 256th is recorded after the first 256. In such a
@@ -14,6 +15,14 @@ static inline void suite_mark_point(const char *file, int line)
         _mark_point(file, line);
 }
 #define _mark_point suite_mark_point
+
+/* Reports that this machine lacks what a test needs. The test must then return. check has no skips,
+ * so run-unit.sh counts these lines. */
+static inline void suite_skip(const char *program, const char *reason)
+{
+    (void)printf("skipped 1 in %s: %s\n", program, reason);
+    (void)fflush(stdout);
+}
 
 /* Adds a case with these tests. The list ends with NULL. */
 static inline TCase *suite_case(Suite *suite, const char *name, const TTest *const *tests)

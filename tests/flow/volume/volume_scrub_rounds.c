@@ -241,9 +241,12 @@ static dev_t device_of(const char *path)
  * so sv01 is a link to a directory in /dev/shm. */
 START_TEST(test_a_hanging_disk_does_not_delay_the_other_disk)
 {
+    if (device_of(volume_dir) == device_of("/dev/shm")) {
+        suite_skip("volume_scrub_rounds", "needs /tmp and /dev/shm on different file systems");
+        return;
+    }
+
     char other_disk[] = "/dev/shm/larder-volume-XXXXXX";
-    ck_assert_msg(device_of(volume_dir) != device_of("/dev/shm"),
-                  "this test needs two file systems; mount a separate tmpfs on /dev/shm");
     ck_assert_ptr_nonnull(mkdtemp(other_disk));
     link_in_volume("sv01", other_disk);
     write_file("sv00/aa/bb/1", "hang");

@@ -43,8 +43,7 @@ START_TEST(the_sync_of_a_directory_fails_after_a_shutdown)
     ck_assert_ptr_nonnull(mkdtemp(dir));
     if (!mount_xfs()) {
         remove_test_directory();
-        (void)puts("skipped 1 in volume_disk: needs root, a loop device and xfsprogs to mount XFS");
-        (void)fflush(stdout);
+        suite_skip("volume_disk", "needs root, a loop device and xfsprogs to mount XFS");
         return;
     }
 
