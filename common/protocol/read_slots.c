@@ -46,7 +46,7 @@ unsigned read_slot_of_change(const char *name, size_t len)
 
     if (!skip(&name, &len, INDEX_WORK) && !skip(&name, &len, INDEX_META))
         (void)skip(&name, &len, INDEX_EVENT);
-    if (skip(&name, &len, KEY_UPLOADS "/") || skip(&name, &len, KEY_INTERNAL "p/"))
+    if (skip(&name, &len, KEY_UPLOADS "/") || skip(&name, &len, KEY_PARTS "/"))
         return READ_SLOT_NONE; /* An open multipart upload, or one of its parts. */
 
     (void)version_key_split(name, len, &object);

@@ -16,7 +16,7 @@
 #include "common/format/objects/name.h"
 
 /* The key of a part is this prefix, the name of its upload, and its number. */
-#define KEY_PREFIX        KEY_INTERNAL "p/"
+#define KEY_PREFIX        KEY_PARTS "/"
 #define KEY_PREFIX_BASE64 "L2FkbWluL3MzL3Av"
 #define LINE_PREFIX       "larder-stub 1 "
 

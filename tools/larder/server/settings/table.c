@@ -16,8 +16,10 @@
 #define PATH(setting)   MEMBER(settings[setting]), .is_path = true
 #define RANGE(from, to) .min = (from), .max = (to)
 #define IN_FILES(text)  .help = "(default: " text ")", .standard = (text), .scope = SCOPE_FILES
-/* The help text of a row that has a default. */
+/* Initializes a row's help text, which ends with the default, and also its member `standard`. */
 #define HELP(text, value) text " (default: " value ")", .standard = (value)
+/* A row for OIDC_OPTIONS, whose help is one or two initializers. It drops the target, because
+ * settings_parse() looks that up. */
 #define SSO_ROW(name, kind, target, argument, ...)                                                 \
     {                                                                                              \
         name, kind, argument, __VA_ARGS__, .to = TO_MASTER, .rule = RULE_SSO                       \
@@ -147,7 +149,7 @@ static const struct setting_spec rows[] = {
     {"previous-secret", OPTION_TEXT, "FILE",
      "file with the former cluster secret, if the access keys are still encrypted with it",
      MEMBER(previous_secret), .scope = SCOPE_ACTION},
-    OIDC_OPTIONS(SSO_ROW, HELP, unused),
+    OIDC_OPTIONS(SSO_ROW, HELP, no_target),
     {"minio-openid", OPTION_FLAG, NULL,
      HELP("let an older store follow MinIO's OpenID variables as a new store does; "
           "LARDER_MINIO_OPENID=on does the same",
@@ -271,8 +273,8 @@ static const struct setting_spec rows[] = {
      .to = TO_MASTER},
     {"webhook-max-age", OPTION_DURATION, IN_FILES("7d"), RANGE(1000, UINT32_MAX), .to = TO_MASTER},
     /* max-value is not for the volume servers, which would refuse to repair larger objects. */
-    {"volume-max-value", OPTION_SIZE, .help = HELP("", "no limit"), .scope = SCOPE_OWN_FILE,
-     .to = TO_VOLUMES},
+    {"volume-max-value", OPTION_SIZE, .help = "(default: no limit)", .standard = "no limit",
+     .scope = SCOPE_OWN_FILE, .to = TO_VOLUMES},
     {.name = NULL},
 };
 static_assert(sizeof rows / sizeof *rows <= SETTING_SPECS_MAX, "the parser has too few rows");
