@@ -107,8 +107,10 @@ class Discovery(IssuerTest):
         self.assert_invalid_token(self.token(iss=other_realm), "issuer")
 
     def test_the_path_of_the_issuer_may_end_with_a_slash(self):
-        self.issuer = self.new_issuer(path="/application/o/larder/")
+        # The store has used another issuer before.
         self.start_sso_store(*GRANTS)
+        self.ok(self.exchange(self.token()))
+        self.issuer = self.new_issuer(path="/application/o/larder/")
 
         for url in (self.issuer.url, self.issuer.url.removesuffix("/") + DISCOVERY):
             self.restart(*self.issuer.options(*GRANTS, "--oidc-issuer", url))

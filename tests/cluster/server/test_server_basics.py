@@ -90,12 +90,8 @@ class BasicsTest(ServerTest):
         for name in before:
             self.assertNotIn(store.parts()[name], before.values())
 
-    def test_a_volume_server_is_not_restarted_while_its_disk_is_missing(self):
-        store = self.local_machine()
-        store.start("a", "b")
-        self.fill(store, objects(5))
-
-        # A restarted volume server would create a new, empty volume at the disk's path.
+        # A volume server dies again, and is not restarted while its disk is missing. It would create a new,
+        # empty volume at the disk's path.
         (store / "b").rename(store / "away")
         os.kill(store.parts()["b"], signal.SIGKILL)
         store.await_output("is not restarted until")

@@ -74,13 +74,14 @@ class CertificateTest(ServerTest):
         openssl("verify", "-CAfile", self.security / "ca.pem", self.security / "server.pem")
         self.assertEqual((self.security / "ca-key.pem").read_text(), key)
 
-    def test_a_dated_ca_from_1970_is_signed_again(self):
+    def test_a_dated_ca_is_signed_again_each_time_that_the_clock_was_wrong(self):
         self.set_up_at_fake_time()
+
+        # The CA is from 1970.
         self.clock.unset()
         self.assert_dated_ca_is_signed_again_with_its_key()
 
-    def test_a_dated_ca_from_next_year_is_signed_again(self):
-        self.set_up_at_fake_time()
+        # The same store then gets a CA from next year.
         self.clock.shift(YEAR)
         self.assert_dated_ca_is_signed_again_with_its_key()
 

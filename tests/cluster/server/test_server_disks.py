@@ -148,10 +148,10 @@ class DisksTest(ServerTest):
         store.start("a")
         store.run_larder("key", "add", "root", "--permissions", "admin")
 
-        output = store.run_larder("key", "add", "shop", "--bucket", "invoices").stdout
-        self.assertRegex(output, "creates no bucket.*aws s3 mb")
+        added = store.run_larder("key", "add", "shop", "--bucket", "invoices")
+        self.assertRegex(added.stderr, "creates no bucket.*aws s3 mb")
 
-        secret_key = output.split("Secret key:")[1].split()[0]
+        secret_key = added.stdout.split("Secret key:")[1].split()[0]
         shop = Endpoint(store.settings["s3"], ("shop", secret_key))
         wait_for("the key is in force",
                  lambda: shop.get("/other").status == 403 and shop.put("/invoices").status == 200,

@@ -48,7 +48,7 @@ class MissingDisks(ServerTest):
         (store / "away").rename(store / "a")
         store.start(*DISKS)
 
-    def test_the_store_serves_without_a_disk_and_uses_it_when_it_returns(self):
+    def test_the_store_serves_without_a_disk_until_it_returns_or_is_replaced(self):
         store, stored = self.stopped_store(object_count=5)
         (store / "b").rename(store / "away")
         (store / "b").mkdir()
@@ -76,10 +76,10 @@ class MissingDisks(ServerTest):
         (store / "away").rename(store / "b")
         store.await_banner(count=2)
         self.repair_and_assert_healthy(store, stored)
+        store.stop()
 
-    def test_a_disk_with_io_errors_is_skipped_and_can_be_replaced(self):
-        store, stored = self.stopped_store(object_count=5)
-        # Reading the start of a process's memory fails with EIO, like reading a broken disk.
+        # After that recovery, another disk breaks, and is skipped. Reading the start of a process's memory
+        # fails with EIO, like reading a broken disk.
         (store / "c/members.json").unlink()
         (store / "c/members.json").symlink_to("/proc/self/mem")
 

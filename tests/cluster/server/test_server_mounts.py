@@ -29,6 +29,11 @@ class FstabTest(NetworkTest):
         self.store.seen("/etc/fstab").write_text(
             f"# comment\nUUID=1 / ext4 defaults 0 1\nUUID=2 none swap sw\nUUID=3 {escaped} ext4 {options}\n")
 
+    def list_link_in_fstab(self):
+        """Lists the mount point under the name "link", which is a symbolic link to it."""
+        (self.store / "link").symlink_to("my disk")
+        self.list_in_fstab(self.store / "link")
+
     def assert_refused_as_unmounted(self, *args):
         self.assert_refused(self.store, [*args, "--setup-only"],
                             f"{self.disk} is in /etc/fstab, but is not mounted")
@@ -43,14 +48,13 @@ class FstabTest(NetworkTest):
                 self.assert_refused_as_unmounted("my disk/larder")
 
     def test_no_spelling_of_a_directory_on_an_unmounted_disk_is_accepted(self):
-        (self.store / "link").symlink_to("my disk")
-        self.list_in_fstab(self.store / "link")
+        self.list_link_in_fstab()
 
         self.assert_refused_as_unmounted("my disk")
         self.assert_refused_as_unmounted("link/a/b")
 
     def test_a_store_beside_the_mount_point_starts_but_cannot_grow_onto_it(self):
-        self.list_in_fstab(self.disk)
+        self.list_link_in_fstab()
 
         # This directory's name only begins like the mount point's.
         self.store.run("my disk 2", "--setup-only")
@@ -60,7 +64,7 @@ class FstabTest(NetworkTest):
         self.store.run("my disk 2", "--setup-only")
 
     def test_binding_the_mount_point_onto_itself_does_not_count_as_mounting(self):
-        self.list_in_fstab(self.disk)
+        self.list_link_in_fstab()
 
         # systemd does this for ReadWritePaths=.
         self.inside(self.store, "mount", "--bind", self.disk, self.disk)
@@ -77,6 +81,10 @@ class FstabTest(NetworkTest):
         self.inside(self.store, "mount", "-t", "tmpfs", "none", self.disk / "inner")
 
         self.store.run("my disk/inner/larder", "--setup-only", status=0)
+
+        # That file system does not count for a directory beside it, even if fstab asks for a bind mount.
+        self.list_in_fstab(self.disk, options="bind")
+        self.assert_refused_as_unmounted("my disk/larder")
 
     def test_a_bind_mount_counts_if_fstab_asks_for_one(self):
         (self.store / "source").mkdir()

@@ -30,7 +30,7 @@ class OnNfs(ServerTest):
 
         self.assertIn("over NFS. Stop it first", refusal)
 
-    def test_an_index_is_restored_only_after_the_store_has_stopped(self):
+    def test_an_index_is_restored_only_after_a_stop_and_can_then_be_rebuilt(self):
         machine = self.machine_on_nfs()
         backup = machine.root / "backup"
         index = machine / "a/index"
@@ -48,13 +48,8 @@ class OnNfs(ServerTest):
         machine.run_larder("verify", "--repair")
         self.assert_readable(machine, stored)
 
-    def test_a_lost_index_is_rebuilt(self):
-        machine = self.machine_on_nfs()
-        machine.start("a")
-        stored = self.fill(machine, objects(3))
+        # The restored index is lost too, and is rebuilt.
         machine.stop()
-        shutil.rmtree(machine / "a/index")
-
+        shutil.rmtree(index)
         machine.start("a", "--replace", "a")
-
         self.assert_readable(machine, stored)

@@ -38,6 +38,12 @@ def root_variables(account, buckets="", prefix="LARDER"):
     return [f"{prefix}_ROOT_USER={user}", f"{prefix}_ROOT_PASSWORD={password}", f"LARDER_BUCKETS={buckets}"]
 
 
+MANY_BUCKETS = [f"b{number:02}" for number in range(40)]
+# These variables name OWNER, MANY_BUCKETS, "one" and "two". The list of buckets has odd separators and a
+# duplicate, and each variable has a Windows line ending.
+UNTIDY_VARIABLES = [line + "\r"
+                    for line in root_variables(OWNER, buckets=" one, two\tone;" + " ".join(MANY_BUCKETS))]
+
 # The word "hidden" marks the values that no message may show.
 BAD_ROOT_KEYS = {
     "empty password": BadSettings(
@@ -100,14 +106,11 @@ class RootKeyTest(AccountChecks, ServerTest):
     @races  # The variables must apply as soon as the health check passes.
     def test_the_buckets_exist_when_the_first_health_check_passes(self):
         store = self.local_machine(tls=False)  # The probe begins before the store has a CA.
-        many = [f"b{number:02}" for number in range(40)]
-        # The list has odd separators and a duplicate, and each variable has a Windows line ending.
-        variables = root_variables(OWNER, buckets=" one, two\tone;" + " ".join(many))
 
-        store.launch("a", env=[line + "\r" for line in variables])
+        store.launch("a", env=UNTIDY_VARIABLES)
         self.await_probe(store)
 
-        self.assertEqual(self.buckets(store, OWNER), [*many, "one", "two"])
+        self.assertEqual(self.buckets(store, OWNER), [*MANY_BUCKETS, "one", "two"])
         store.await_banner()
 
     def test_the_status_reports_settings_that_are_not_confirmed_yet(self):
@@ -124,7 +127,7 @@ class RootKeyTest(AccountChecks, ServerTest):
     def test_the_root_key_is_the_only_access_key_and_no_process_shows_its_secret(self):
         store = self.local_machine()
 
-        store.start("a", env=root_variables(OWNER, buckets="one"))
+        store.start("a", env=UNTIDY_VARIABLES)
 
         self.assertEqual(self.access_keys(store), [OWNER.access_key])
         self.expect(fetch("GET", store.url + "/admin/accounts", headers=basic(":".join(OWNER))), 200)
@@ -138,7 +141,7 @@ class RootKeyTest(AccountChecks, ServerTest):
     def test_every_start_applies_the_variables(self):
         """Each start works on the access keys that the previous one has left."""
         store = self.local_machine(tls=False)  # The other tests cover a store with TLS.
-        store.start("a", env=root_variables(OWNER, buckets="one,two"))
+        store.start("a", env=UNTIDY_VARIABLES)
 
         # The next start undoes changes to the root key and the buckets, and applies a new secret key.
         self.fill(store, {"/one/key": b"kept"})
@@ -161,7 +164,7 @@ class RootKeyTest(AccountChecks, ServerTest):
                              "--buckets", "three", env=root_variables(rotated, buckets="four"))
         self.assertIn("the former root access key was removed", output)
         self.assertIn("--root-user names an existing access key", output)
-        self.assertEqual(self.buckets(store, app), ["one", "three", "two"])
+        self.assertEqual(self.buckets(store, app), [*MANY_BUCKETS, "one", "three", "two"])
         self.assert_rejected(store, rotated)
         store.stop()
 

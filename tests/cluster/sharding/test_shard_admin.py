@@ -329,6 +329,8 @@ class Removal(ShardAdminTest):
                 failed = larder_at(store, store.master, "remove-shard", name, exit_status=1)
                 self.assertRegex(failed.stderr, "no shard|not a shard")
 
+        self.assertEqual(len(store.map(store.master)["shards"]), 3)
+
     def test_the_only_shard_cannot_be_removed(self):
         store = self.new_store(**SMALL)
 

@@ -66,7 +66,11 @@ class AtRest(ShardS3Test):
 
         self.use_all([1, 2])
 
-        self.ok(self.s3.put(self.bucket))  # The deleted bucket can be created again.
+        # The deleted bucket can be created again, and the other shard accepts objects for it.
+        self.ok(self.s3.put(self.bucket))
+        key = self.key_owned_by(2, among=[1, 2])
+        self.ok(self.s3.put(key, b"v"))
+        self.assert_object(key, b"v")
 
     def test_a_presigned_request_with_the_bucket_in_its_host_name_is_forwarded(self):
         store = self.guarded_store()
@@ -210,8 +214,11 @@ class AtRest(ShardS3Test):
     def test_a_master_relays_another_shards_object_on_request_and_to_a_browser(self):
         origin = "https://app.example"
         store = self.sharded(3, "--cors", origin)
+        # The object is the third shard's copy of an object of the second.
+        source = store.key_of(store.shards[1])
         key = store.key_of(store.shards[2])
-        self.expect(store.put(key, "v", Content_Type="text/odd"), 201)
+        self.expect(store.put(source, "v", Content_Type="text/odd"), 201)
+        self.expect(store.at(store.master, "PUT", key, b"", query="from=" + source), 201)
 
         on_request = store.at(store.master, "GET", key, query="relay", follow=False)
         to_browser = store.at(store.master, "GET", key, headers={"Origin": origin}, follow=False)
@@ -225,7 +232,7 @@ class AtRest(ShardS3Test):
         store = self.sharded(shards=3)
         key_of_first, key_of_second, key_of_third = map(store.key_of, store.shards)
         self.expect(store.put(key_of_second, "v", Content_Type="text/odd"), 201)
-        self.expect(store.put(key_of_third, "v", Content_Type="text/odd"), 201)
+        self.expect(store.at(store.master, "PUT", key_of_third, b"", query="from=" + key_of_second), 201)
 
         store.run_larder("mv", key_of_third, key_of_first)
         store.run_larder("cp", key_of_first, key_of_third)

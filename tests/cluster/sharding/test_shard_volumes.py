@@ -117,6 +117,7 @@ class FakeMastersTest(ClusterTest):
     def test_a_new_epoch_replaces_only_its_own_shards_owner(self):
         volume = self.lone_volume()
         one, two = self.owners(volume, 1, 2)
+        self.assertEqual(one.put(Term=5), 204)  # This term must not block the writes after the crash.
         volume.kill()  # The owners must be known from their files too.
         volume.start()
         two.health()
@@ -131,9 +132,7 @@ class FakeMastersTest(ClusterTest):
         self.assertEqual(two.ask("PUT", "/aa/bb/y", b"late"), 503)
         self.assertEqual(one.put(), 204)
 
-    def test_a_client_without_an_epoch_can_delete_only_after_all_owners_have_left(self):
-        volume = self.lone_volume()
-        one, two = self.owners(volume, 1, 2)
+        # A client without an epoch cannot delete a file until both shards have left.
         file_url = volume.url + "/sv00/aa/bb/x"
 
         self.assertEqual(one.ask("POST", "/admin/owner", Owner="gone"), 200)

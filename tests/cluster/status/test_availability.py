@@ -65,7 +65,7 @@ class OneMaster(MastersTest):
 
         self.assertNotRegex(self.status(), "availability|MACHINE|etcd")
 
-    def test_two_machines_are_too_few_for_failover(self):
+    def test_two_machines_get_the_advice_that_fits_their_latest_roster(self):
         first_volume, _, third_volume = self.cluster.names()
 
         self.store_roster({"volumes": f"{first_volume},{third_volume}"}, PLAIN, failover=True)
@@ -75,7 +75,7 @@ class OneMaster(MastersTest):
         # Each row of the table of machines has the address, the master's role and the state of etcd.
         self.assertRegex(text, rf"\n{FIRST} +single +none\n{SECOND} +none +none\n")
 
-    def test_a_store_that_has_not_chosen_failover_is_told_how_to(self):
+        # A later roster has not chosen failover. The advice and the metrics follow it.
         self.store_roster(PLAIN, PLAIN)  # The third volume belongs to no machine of the roster.
 
         self.await_phrases("The volumes on 127.0.0.1 belong to an older release",
@@ -107,11 +107,9 @@ class OneMaster(MastersTest):
         self.store_roster(PLAIN, {"stopped": True}, PLAIN, failover=False, mode="dissolving", seats=IDS)
         self.await_phrases(f"dissolving, and waits for the master on {THIRD} to stop")
 
-    def test_a_machine_whose_volume_is_down_counts_as_missing(self):
+        # The store has a single master again. A machine whose volume is down counts as missing.
         self.store_roster(PLAIN, PLAIN, PLAIN, failover=True)
-
         self.cluster.volumes[2].kill()
-
         self.await_phrases(f"the store stops if {FIRST} or {SECOND} fails",
                            f"Start {THIRD}, or replace a lost machine")
 
@@ -132,7 +130,7 @@ class HandMadeCluster(MastersTest):
 
         self.assertNotIn("MACHINE", text)  # Without a roster, there is no table of machines.
 
-    def test_a_stopped_follower_is_noticed(self):
+    def test_a_follower_that_stops_and_returns_with_other_options_is_noticed(self):
         await_status(self.status, "availability: another master can take over, but")
 
         self.follower.stop()
@@ -140,14 +138,14 @@ class HandMadeCluster(MastersTest):
         await_status(self.status, "the store stops if its only master with the index fails",
                      "No other master is known to be running")
 
-    def test_different_options_are_named(self):
-        self.follower.stop()
+        # It returns with another option.
         self.follower.argv.append("--protect")
         self.follower.start()
-
         await_status(self.status, "the masters' options differ: ", "--protect")
 
     def test_the_loss_of_etcd_is_reported_without_advising_sole_master(self):
+        await_status(self.status, "1 of the 1 members of etcd in --cluster is healthy")
+
         self.cluster.etcds[0].kill()
 
         text = await_status(self.status, "reaches no quorum", "majority of etcd's nodes")

@@ -188,7 +188,10 @@ class FileSystemTest(CauseTest):
         self.assert_fails("larder-volume", "new-volume", cause)
         self.assert_fails("larder-volume", "used-volume", cause)
 
-    def check_disk_that_is_full_of(self, *, file_content):
+    def check_lack_of(self, resource, *, file_content):
+        """Fills the disk with such files, and frees it again. New directories are named after `resource`."""
+        new_master = resource + "-master"
+        new_volume = resource + "-volume"
         filler = Path(self.disk, "fill")
         filler.mkdir()
         with self.assertRaises(OSError):
@@ -196,22 +199,20 @@ class FileSystemTest(CauseTest):
                 (filler / str(number)).write_bytes(file_content)
 
         cause = "no space left.*df -i"
-        self.assert_fails("larder-master", "new-master", cause)
+        self.assert_fails("larder-master", new_master, cause)
         self.assert_fails("larder-master", "used-master", cause)
-        self.assert_fails("larder-volume", "new-volume", cause)
+        self.assert_fails("larder-volume", new_volume, cause)
         self.assert_starts("larder-volume", "used-volume")  # It can still serve reads and deletes.
 
         # The failed starts have left nothing that prevents a later one.
         shutil.rmtree(filler)
         self.assert_starts("larder-master", "used-master")
-        self.assert_starts("larder-master", "new-master")
-        self.assert_starts("larder-volume", "new-volume")
+        self.assert_starts("larder-master", new_master)
+        self.assert_starts("larder-volume", new_volume)
 
-    def test_a_lack_of_blocks_is_named(self):
-        self.check_disk_that_is_full_of(file_content=bytes(9 << 20))
-
-    def test_a_lack_of_inodes_is_named(self):
-        self.check_disk_that_is_full_of(file_content=b"")
+    def test_a_full_disk_is_named_even_after_an_earlier_recovery(self):
+        self.check_lack_of("blocks", file_content=bytes(9 << 20))
+        self.check_lack_of("inodes", file_content=b"")
 
 
 class CommandTest(CauseTest):
@@ -297,18 +298,17 @@ class ReloadTest(ClusterTest):
         for server in servers:
             self.assertEqual(self.reload(server), "")
 
-    def test_an_access_key_without_permissions_is_reported(self):
+    def test_each_bad_file_is_reported_even_after_earlier_failed_reloads(self):
+        # The access key has no permissions.
         self.assert_reported_until_corrected(self.credentials, [self.cluster.master],
                                              bad_text="me pw", cause="line 1")
 
-    def test_an_invalid_certificate_is_reported(self):
         self.assert_reported_until_corrected(self.certificate, self.cluster.servers(),
                                              bad_text="nonsense", cause="no certificate")
 
-    def test_a_short_cluster_secret_is_reported(self):
         self.assert_reported_until_corrected(self.secret.path, self.cluster.servers(),
                                              bad_text="short", cause="16 characters")
 
-    def test_a_changed_cluster_secret_is_reported(self):
+        # This cluster secret is valid, but differs from the one in use.
         self.assert_reported_until_corrected(self.secret.path, self.cluster.servers(),
                                              bad_text="x" * 32, cause="has changed")
