@@ -50,6 +50,11 @@ def root_variables(password):
     return ["LARDER_ROOT_USER=root", f"LARDER_ROOT_PASSWORD={password}"]
 
 
+def assert_statuses(machine, expected):
+    found = dict(zip(expected, statuses(machine, *expected)))
+    assert found == expected, f"expected {expected}, but got {found}"
+
+
 def await_statuses(machine, expected):
     wait_for(f"{machine.host} responds with {expected}",
              lambda: statuses(machine, *expected) == list(expected.values()), ignoring=OSError)
@@ -79,9 +84,6 @@ class OneOrTwoMachines(ServerTest):
                  ignoring=OSError)
         return second
 
-    def assert_statuses(self, machine, expected):
-        self.assertEqual(dict(zip(expected, statuses(machine, *expected))), expected)
-
     def test_removals_take_effect_although_the_mirror_is_too_large_to_be_stored(self):
         def status():
             return store.run_larder("status", exit_status=ANY)
@@ -99,13 +101,13 @@ class OneOrTwoMachines(ServerTest):
         await_statuses(store, {ONE_OF_MANY: 200})
         for name in ("leaked", "user7"):
             self.assertIn("from the store", store.run_larder("key", "remove", name).stdout)
-        self.assert_statuses(store, {leaked: 403, by_hand: 403, ONE_OF_MANY: 403})
+        assert_statuses(store, {leaked: 403, by_hand: 403, ONE_OF_MANY: 403})
         wait_for("the status warns", lambda: "more access keys than the store can hold" in status().stdout)
 
         # The earlier, small file brings none of them back.
         replace_file(mirror(store), small)
         await_mirror(store, "admin")
-        self.assert_statuses(store, {leaked: 403, by_hand: 403})
+        assert_statuses(store, {leaked: 403, by_hand: 403})
         wait_for("the warning is gone", lambda: "credentials file" not in status().output)
 
     def test_a_group_change_keeps_the_edits_of_a_mirror_that_is_too_large(self):
@@ -139,7 +141,7 @@ class OneOrTwoMachines(ServerTest):
         store.run_larder("key", "remove", "gone")
         replace_file(mirror(store), snapshot.partition("#revision=")[0])
         await_mirror(store, "root", "app")
-        self.assert_statuses(store, {old: 403, gone: 403, new: 200})
+        assert_statuses(store, {old: 403, gone: 403, new: 200})
 
         # A return to an earlier root password gets a warning.
         self.assertNotIn("warning: the root", restart_with("first-password"))
@@ -154,7 +156,7 @@ class OneOrTwoMachines(ServerTest):
         with racing():  # The revoked access keys must not work even for a moment.
             printed = store.start("a", "b", env=root_variables("first-password"))
         self.assertIn("warning: the root access key had another secret key", printed)
-        self.assert_statuses(store, {old: 403, gone: 403, new: 200, "root:first-password": 200})
+        assert_statuses(store, {old: 403, gone: 403, new: 200, "root:first-password": 200})
         self.assertNotIn("-password", store.logs())
 
     def test_edits_by_hand_pass_between_machines_of_different_releases(self):
@@ -241,7 +243,7 @@ class ThreeMachines(FailoverTest):
         self.reconnect(third)
         for machine in machines:
             await_mirror(machine, "admin", "new")
-        self.assert_statuses(third, {revoked: 403, new: 200, far: 403})
+        assert_statuses(third, {revoked: 403, new: 200, far: 403})
         first.await_output("'far'")
         [copy] = mirror(first).parent.glob("credentials.refused-*")
         self.assertEqual(copy.read_text(), before)
