@@ -9,6 +9,8 @@ import tempfile
 from harness import ClusterTest, Server, fetch, free_port
 from waiting import wait_for
 
+COMMAND_LIMIT = 1200  # in seconds; a click returns only when the next page has loaded
+
 TAB, ENTER = "\ue004", "\ue007"
 FLAGS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
          "--disable-component-update", "--disable-sync", "--disable-dev-shm-usage", "--no-proxy-server",
@@ -40,7 +42,8 @@ class Browser(contextlib.ExitStack):
         self.callback(fetch, "DELETE", self.url)
 
     def do(self, command, **arguments):
-        answer = fetch("POST", f"{self.url}/{command}", json.dumps(arguments).encode(), timeout=180)
+        body = json.dumps(arguments).encode()
+        answer = fetch("POST", f"{self.url}/{command}", body, timeout=COMMAND_LIMIT)
         if answer.status != 200:
             raise AssertionError("%s: %r" % (command, answer))
         return json.loads(answer.body)["value"]

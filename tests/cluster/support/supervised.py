@@ -175,7 +175,8 @@ class Machine:
         self.await_exit(-number if number == signal.SIGKILL else 0)
         if number == signal.SIGKILL:
             wait_for("the programs have died", lambda: not any(map(is_alive, parts)))
-        assert not any(map(is_alive, parts)), "a program is still running"
+        left = [pid for pid in parts if is_alive(pid)]
+        assert not left, f"the processes {left} are still running:\n{self.output()[-4000:]}"
 
     def output(self):
         return self.server.log_text()
