@@ -219,7 +219,7 @@ class ThreeMachines(JobsTest):
                 {VERIFY}"""))
 
     def test_the_advice_works_if_every_index_is_corrupt_or_missing(self):
-        """store2 can open its index, and finds the corruption only when it reads the middle."""
+        """store2 can open its index, and finds the corruption only when it reads all entries."""
         self.run_isolated(
             *(self.new_machine(host, disks=1) for host in HOSTS),
             by_hand.prepare(HOSTS),
@@ -228,21 +228,23 @@ class ThreeMachines(JobsTest):
                 {AWAIT_FAILOVER}
                 fill
 
-                # Long random keys enlarge the index, so that the middle of its table has only records.
+                # Long random keys enlarge the index, so that most of its table is not read at a start.
                 mkdir many
                 for i in $(seq 150); do echo $i >many/$(openssl rand -hex 50); done
                 larder sync many many/"""),
 
             # Each machine loses its index in another way.
             on("store3", CORRUPT_INDEX),
-            # The extra restart makes LevelDB write its log to a table, which the script then corrupts.
+            # The extra restart makes LevelDB write its log to a table, which the script then corrupts. The
+            # table has any events, the objects' metadata, the settings, and then the objects' records. Two
+            # fifths of the way is in the metadata, whereas the middle can be in the settings.
             on("store2", f"""
                 {STOP}
                 {START}
                 {STOP}
                 largest_table=$(ls -S {FIRST_DISK}/index/*.ldb | head -n 1)
-                middle=$(($(stat -c %s $largest_table) / 2))
-                printf corrupt | dd of=$largest_table bs=1 seek=$middle conv=notrunc
+                offset=$(($(stat -c %s $largest_table) * 2 / 5))
+                printf corrupt | dd of=$largest_table bs=1 seek=$offset conv=notrunc
                 {START}"""),
             on("store1", f"""
                 {STOP}
