@@ -8,7 +8,6 @@
 #include <stdint.h>
 #include <string.h>
 #include <strings.h>
-#include <unistr.h>
 
 #include "common/base/buf.h"
 
@@ -98,18 +97,49 @@ long base64_decode(char *to, size_t max, const char *text, size_t len)
 
 /* --- Unicode --- */
 
-/* libunistring also refuses overlong forms, surrogates and code points above U+10FFFF. json.c
- * relies on that, because a client's parser would reject a document with one such character. */
+/* Returns the length of a character that starts with this byte, or 0 if no character does. */
+static size_t utf8_length(unsigned char first)
+{
+    if (first < 0x80)
+        return 1;
+    if (first < 0xc2)
+        return 0;
+    if (first < 0xe0)
+        return 2;
+    if (first < 0xf0)
+        return 3;
+    return first < 0xf5 ? 4 : 0;
+}
+
+/* The rules are those of RFC 3629, section 4. They must be applied strictly, because json.c relies
+ * on this check when it writes a string. A client's JSON parser would reject the whole document if
+ * one invalid character got through. */
 size_t text_utf8(const void *bytes, size_t len)
 {
-    ucs4_t character;
-    int length = u8_mbtoucr(&character, bytes, len);
-    return length > 0 ? (size_t)length : 0;
+    const unsigned char *s = bytes;
+    size_t n = utf8_length(s[0]);
+    if (n == 0 || n > len)
+        return 0;
+
+    for (size_t i = 1; i < n; i++)
+        if ((s[i] & 0xc0) != 0x80)
+            return 0;
+
+    /* The second byte reveals overlong forms (after e0 and f0), surrogates (after ed) and code
+     * points above U+10FFFF (after f4). */
+    if (n == 3 && ((s[0] == 0xe0 && s[1] < 0xa0) || (s[0] == 0xed && s[1] > 0x9f)))
+        return 0;
+    if (n == 4 && ((s[0] == 0xf0 && s[1] < 0x90) || (s[0] == 0xf4 && s[1] > 0x8f)))
+        return 0;
+    return n;
 }
 
 bool text_is_utf8(const char *text)
 {
-    return !u8_check((const uint8_t *)text, strlen(text));
+    size_t n = 1;
+    for (size_t len = strlen(text); n && len; text += n, len -= n)
+        n = text_utf8(text, len);
+    return n > 0;
 }
 
 size_t text_characters(const char *text)
