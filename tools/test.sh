@@ -341,7 +341,9 @@ start suite counted clients release clients
 wait
 TEST_CODED=1 start suite counted coded-s3 release cluster s3_api versions
 TEST_CODED=1 start suite counted coded-faults release faults test_kill.KillTest.test_random test_damage \
-    test_power.PowerTest.test_ext4 test_versions.VersionsTest.test_{kills,leader,shard_moves} test_automation
+    test_power.PowerTest.test_ext4 test_automation test_versions.VersionsTest.test_kills \
+    test_versions.VersionsTest.test_versions_survive_a_failover \
+    test_versions.VersionsTest.test_versions_survive_kills_while_they_move_between_shards
 wait
 suite counted faults release faults
 suite counted cluster-alone release cluster alone
