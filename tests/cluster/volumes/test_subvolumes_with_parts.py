@@ -1,7 +1,7 @@
 """Open multipart uploads do not mislead the master's check of --subvolumes.
 
-At its start, the master infers the store's number of subvolumes from the disks that its keys are on. An upload
-and its parts are not on the disks of their own keys, but on that of the object that they will become.
+At its start, the master infers the store's number of subvolumes from the disks that its keys are on. An
+upload and its parts are not on the disks of their own keys, but on that of the object that they will become.
 """
 from command_runner import FAILURE, run_command
 from s3 import S3Test
