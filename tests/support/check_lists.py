@@ -1,4 +1,5 @@
 """Checks that the lists name only tests that exist, and that the samples of cluster tests omit no folder."""
+import re
 import sys
 
 import inventory
@@ -30,6 +31,19 @@ def shared_list_problems(path):
                    "A name has no feature folder, as in cluster/test_ls.")
 
 
+def cited_name_problems(top):
+    """Yields the unknown tests that the planted faults or the full suite's steps name."""
+    planted = top / "faults/test_planted.py"
+    for owner, method in re.findall(r'\("(test_\w+\.\w+)",\s+"(test_\w+)"\)', planted.read_text()):
+        if not inventory.exists(top / "faults", f"{owner}.{method}"):
+            yield f"{planted} names {owner}.{method}, which does not exist. Correct that name."
+
+    script = top.parent / "tools/test.sh"
+    for name in re.findall(r"\btest_\w+(?:\.\w+)*", script.read_text()):
+        if not any(inventory.exists(top / suite, name) for suite in inventory.SUITES):
+            yield f"{script} names {name}, which does not exist. Correct that name."
+
+
 def problems(top):
     # Most folders of these two suites need root, a browser or PyPI, which the first tier must do without.
     yield from unknown_names(top / "clients", "quick.txt")
@@ -42,4 +56,5 @@ def problems(top):
 
 
 if __name__ == "__main__":
-    sys.exit("\n".join(problems(inventory.TESTS)) or None)
+    found = [*problems(inventory.TESTS), *cited_name_problems(inventory.TESTS)]
+    sys.exit("\n".join(found) or None)
