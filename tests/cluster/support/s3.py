@@ -171,6 +171,8 @@ class S3Test(ClusterTest):
     def setUpClass(cls):
         if cls.SHARED:
             cls.cluster = Cluster(**with_endpoint("--s3-domain", "s3.example"))
+        else:
+            super().setUpClass()
 
     def setUp(self):
         if self.SHARED:
