@@ -9,6 +9,7 @@
 #include <string.h>
 
 #include "common/base/loop.h"
+#include "common/base/text.h"
 #include "common/format/objects/version.h"
 
 struct ledger {
@@ -20,7 +21,7 @@ struct ledger {
 
 bool ledger_is_part(const char *key, size_t len)
 {
-    return len > strlen(KEY_PARTS) && !memcmp(key, KEY_PARTS "/", strlen(KEY_PARTS "/"));
+    return text_begins_with(key, len, KEY_PARTS "/");
 }
 
 bool ledger_bucket_of(const char *key, size_t len, char bucket[KEY_BUCKET_MAX + 1])
