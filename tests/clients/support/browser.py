@@ -6,10 +6,9 @@ import pathlib
 import shutil
 import tempfile
 
+from command_runner import LIMIT
 from harness import ClusterTest, Server, fetch, free_port
 from waiting import wait_for
-
-COMMAND_LIMIT = 1200  # in seconds; a click returns only when the next page has loaded
 
 TAB, ENTER = "\ue004", "\ue007"
 FLAGS = ["--headless", "--disable-gpu", "--disable-quic", "--no-first-run", "--disable-background-networking",
@@ -43,7 +42,8 @@ class Browser(contextlib.ExitStack):
 
     def do(self, command, **arguments):
         body = json.dumps(arguments).encode()
-        answer = fetch("POST", f"{self.url}/{command}", body, timeout=COMMAND_LIMIT)
+        # A click returns only when the next page has loaded, which can take as long as a command.
+        answer = fetch("POST", f"{self.url}/{command}", body, timeout=LIMIT)
         if answer.status != 200:
             raise AssertionError("%s: %r" % (command, answer))
         return json.loads(answer.body)["value"]

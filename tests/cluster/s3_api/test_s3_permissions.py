@@ -44,34 +44,34 @@ class RightsTest(S3Test):
         cluster = self.start_s3_store(*credentials(self), account=ROOT, volumes=1)
         ann = endpoint_of(cluster.master, account=ANN)
         reader = endpoint_of(cluster.master, account=READER)
-        hers = "/home/ann/k"
-        his = "/home/bob/k"
+        anns_key = "/home/ann/k"
+        bobs_key = "/home/bob/k"
 
         # Ann cannot create the bucket, but can work in her folder once the bucket exists.
         self.assert_denied(ann.put("/home"))
         self.ok(self.s3.put("/home"))
-        self.ok(self.s3.put(his, b"his"))
+        self.ok(self.s3.put(bobs_key, b"his"))
         self.ok(ann.put("/home"))
-        self.ok(ann.put(hers, b"hers"))
+        self.ok(ann.put(anns_key, b"hers"))
         self.ok(ann.get("/home", prefix="ann/"))
-        self.ok(reader.get(his))
+        self.ok(reader.get(bobs_key))
 
         # She cannot reach an object outside her folder.
-        self.assert_denied(ann.get(his))
-        self.assert_denied(ann.get(his, attributes=""))
-        self.assert_denied(ann.get(his, acl=""))
-        self.assert_denied(ann.put(his, b""))
-        self.assert_denied(ann.delete(his))
-        self.assert_denied(ann.copy(his, hers))
-        self.assert_denied(ann.copy(hers, his))
+        self.assert_denied(ann.get(bobs_key))
+        self.assert_denied(ann.get(bobs_key, attributes=""))
+        self.assert_denied(ann.get(bobs_key, acl=""))
+        self.assert_denied(ann.put(bobs_key, b""))
+        self.assert_denied(ann.delete(bobs_key))
+        self.assert_denied(ann.copy(bobs_key, anns_key))
+        self.assert_denied(ann.copy(anns_key, bobs_key))
 
         # Multipart uploads do not get her there either.
-        his_upload = self.begin_multipart(his, [b"v"])
-        her_upload = self.begin_multipart(hers)
-        self.assert_denied(ann.copy(his, hers, uploadId=her_upload, partNumber=1))
-        self.assert_denied(ann.get(his, uploadId=his_upload))
-        self.assert_denied(ann.complete(his, his_upload, [b"v"]))
-        self.assert_denied(ann.delete(his, uploadId=his_upload))
+        his_upload = self.begin_multipart(bobs_key, [b"v"])
+        her_upload = self.begin_multipart(anns_key)
+        self.assert_denied(ann.copy(bobs_key, anns_key, uploadId=her_upload, partNumber=1))
+        self.assert_denied(ann.get(bobs_key, uploadId=his_upload))
+        self.assert_denied(ann.complete(bobs_key, his_upload, [b"v"]))
+        self.assert_denied(ann.delete(bobs_key, uploadId=his_upload))
 
         # She can neither delete the bucket nor list more than her folder.
         self.assert_denied(ann.delete("/home"))
@@ -82,8 +82,8 @@ class RightsTest(S3Test):
         self.assert_denied(ann.get("/home", versions=""))
 
         # A reader cannot write.
-        self.assert_denied(reader.put(his, b""))
-        self.assert_denied(reader.post(his, uploads=""))
+        self.assert_denied(reader.put(bobs_key, b""))
+        self.assert_denied(reader.post(bobs_key, uploads=""))
         self.assert_denied(reader.put("/new"))
 
         # ".." does not leave the folder, and listings show only what she may read.
@@ -96,7 +96,7 @@ class RightsTest(S3Test):
         self.assertEqual(texts(response, "Deleted/Key"), ["ann/k"])
         self.assertEqual(texts(response, "Error/Key"), ["bob/k"])
         self.assertEqual(texts(response, "Error/Code"), ["AccessDenied"])
-        self.assert_object(his, b"his")
+        self.assert_object(bobs_key, b"his")
 
     def test_s3_obeys_no_overwrite_protect_and_max_value(self):
         cluster = self.start_s3_store("--no-overwrite", "--protect", "--max-value", "1000", volumes=1)
