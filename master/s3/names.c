@@ -47,7 +47,7 @@ bool names_upload(struct key *to, const struct key *key, const char *id)
 {
     if (strspn(id, "0123456789abcdef") != UPLOAD_ID || id[UPLOAD_ID])
         return false;
-    to->len = (size_t)snprintf(to->bytes, sizeof to->bytes, NAMES_UPLOADS "%.*s\1%.*s", OBJECT_MAX,
+    to->len = (size_t)snprintf(to->bytes, sizeof to->bytes, KEY_UPLOADS "%.*s\1%.*s", OBJECT_MAX,
                                key->bytes, UPLOAD_ID, id);
     return true;
 }
@@ -55,7 +55,7 @@ bool names_upload(struct key *to, const struct key *key, const char *id)
 void names_part(struct key *to, const struct key *upload, unsigned number)
 {
     *to = *upload;
-    to->bytes[KIND] = NAMES_PARTS[KIND];
+    to->bytes[KIND] = KEY_PARTS[KIND];
     to->len += (size_t)snprintf(to->bytes + to->len, sizeof to->bytes - to->len, "/%05u", number);
 }
 
@@ -64,10 +64,10 @@ bool names_upload_of(struct key *to, const char *internal, size_t len)
     if (len <= KIND + UPLOAD_TAIL + 1)
         return false;
 
-    bool is_part = internal[KIND] == NAMES_PARTS[KIND];
+    bool is_part = internal[KIND] == KEY_PARTS[KIND];
     if (key_from_bytes(to, internal, is_part ? len - PART_TAIL : len))
         return false;
-    to->bytes[KIND] = NAMES_UPLOADS[KIND];
+    to->bytes[KIND] = KEY_UPLOADS[KIND];
     return to->bytes[to->len - UPLOAD_TAIL] == '\1';
 }
 

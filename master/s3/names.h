@@ -22,8 +22,6 @@
 #include "common/format/objects/key.h"
 
 #define NAMES_BUCKETS KEY_INTERNAL "b"
-#define NAMES_PARTS   KEY_PARTS
-#define NAMES_UPLOADS KEY_UPLOADS
 
 enum { UPLOAD_ID = 32, UPLOAD_TAIL = 1 + UPLOAD_ID, PART_TAIL = 6, PARTS_MAX = 10000 };
 

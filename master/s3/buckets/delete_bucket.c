@@ -305,7 +305,7 @@ void s3_delete_bucket(struct s3 *s3)
                                          .arg = deletion};
     deletion->uploads =
         (struct catalog){.limit = UPLOADS_PAGE, .names_only = true, .internal = true};
-    buf_addf(&deletion->uploads.prefix, NAMES_UPLOADS "%s", s3->key.bytes);
+    buf_addf(&deletion->uploads.prefix, KEY_UPLOADS "%s", s3->key.bytes);
 
     s3_search_contents(s3, delete_if_empty);
 }

@@ -316,7 +316,7 @@ static void list_begin(struct s3 *s3, enum kind kind)
     list->kind = kind;
     if (kind == UPLOADS) {
         *page = (struct catalog){.tail = UPLOAD_TAIL, .internal = true};
-        buf_adds(&page->prefix, NAMES_UPLOADS);
+        buf_adds(&page->prefix, KEY_UPLOADS);
     }
     page->checksums = true;
     size_t internal_len = page->prefix.len;

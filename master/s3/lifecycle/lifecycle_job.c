@@ -136,7 +136,7 @@ static bool prepare_page(struct lifecycle_page *page, const struct bucket *bucke
     catalog->versions = !uploads;
     catalog->internal = uploads;
     buf_clear(&catalog->prefix);
-    buf_addf(&catalog->prefix, "%s/%s/", uploads ? NAMES_UPLOADS : "", page->bucket);
+    buf_addf(&catalog->prefix, "%s/%s/", uploads ? KEY_UPLOADS : "", page->bucket);
     page->name_offset = catalog->prefix.len;
     buf_add(&catalog->prefix, prefix, len);
 

@@ -205,9 +205,9 @@ static void tick(void *arg)
     expiry->page.local = !expiry->page.local && loop_now_ms() >= expiry->due_ms;
     if (expiry->page.local) {
         expiry->due_ms = loop_now_ms() + (max_age_ms < ROUND_MS ? max_age_ms : ROUND_MS);
-        begin_scan(&expiry->page, KEY_INTERNAL, NAMES_PARTS);
+        begin_scan(&expiry->page, KEY_INTERNAL, KEY_PARTS);
     } else if (!take_ended(expiry)) {
-        begin_scan(&expiry->page, KEY_INTERNAL, NAMES_PARTS);
+        begin_scan(&expiry->page, KEY_INTERNAL, KEY_PARTS);
     }
 
     read_next_page(expiry, ST_OK);

@@ -348,9 +348,9 @@ static void name_item(size_t i)
     const struct item *item = &row->items[i];
     SCOPED_BUF name = BUF_INIT;
     if (item->kind == PART)
-        buf_adds(&name, NAMES_PARTS);
+        buf_adds(&name, KEY_PARTS);
     else if (item->kind == UPLOAD)
-        buf_adds(&name, NAMES_UPLOADS);
+        buf_adds(&name, KEY_UPLOADS);
     buf_addf(&name, "/b/%s", item->name);
     if (is_upload_or_part(item))
         buf_addf(&name, "\1%012" PRIx64 "%020d", time_of(i), 0);
