@@ -16,7 +16,7 @@ from corruption import flip_in_file
 from failover import FailoverTest, status
 from harness import fetch
 from shards import ShardsTest
-from supervised import is_alive
+from survivors import watch_survivors
 from waiting import wait_for
 
 # The exit statuses of `larder ok-to-stop`
@@ -85,8 +85,9 @@ class OkToStop(FailoverTest):
         third.server.pause()  # Otherwise the supervisor would start etcd again.
         self.addCleanup(third.server.process.send_signal, signal.SIGCONT)
         etcd = third.parts()["etcd"]
+        survivors = watch_survivors([etcd])
         os.kill(etcd, signal.SIGKILL)
-        wait_for("etcd has died", lambda: not is_alive(etcd))
+        wait_for("etcd has died", lambda: not survivors())
 
         verdict = first.run_larder("ok-to-stop", "store2", exit_status=MUST_NOT_STOP).stdout
         self.assertIn("Do not stop", verdict)

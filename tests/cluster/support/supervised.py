@@ -18,6 +18,7 @@ from command_runner import run_larder
 from harness import (BIN, COMPLAINTS, SLOW, ClusterTest, Raw, Server, fetch, file_path, free_port,
                      from_release, patience)
 from s3 import S3
+from survivors import watch_survivors
 from waiting import wait_for
 
 LARDER = BIN + "/larder"
@@ -37,15 +38,6 @@ def snapshot(top):
             with contextlib.suppress(FileNotFoundError):
                 found[path] = path.read_bytes() if path.is_file() else None
     return found
-
-
-def is_alive(pid):
-    """A process keeps its ports and locks until its last thread has exited, even if it shows as a zombie."""
-    try:
-        is_zombie = pathlib.Path(f"/proc/{pid}/stat").read_text().rpartition(") ")[2][0] == "Z"
-        return not is_zombie or len(os.listdir(f"/proc/{pid}/task")) > 1
-    except OSError:
-        return False
 
 
 def wipe(directory):
@@ -170,12 +162,14 @@ class Machine:
         """Sends a signal to the supervisor, and checks that none of its programs is left."""
         if number == signal.SIGKILL:
             self.server.pause()  # Otherwise it might start another program after they were listed.
-        parts = self.children()
+        survivors = watch_survivors(self.children())
+
         self.server.process.send_signal(number)
         self.await_exit(-number if number == signal.SIGKILL else 0)
+
         if number == signal.SIGKILL:
-            wait_for("the programs have died", lambda: not any(map(is_alive, parts)))
-        left = [pid for pid in parts if is_alive(pid)]
+            wait_for("the programs have died", lambda: not survivors())
+        left = survivors()
         assert not left, f"the processes {left} are still running:\n{self.output()[-4000:]}"
 
     def output(self):

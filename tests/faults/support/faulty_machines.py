@@ -17,7 +17,7 @@ import means  # The import makes the harness available, so it comes first.
 from failover import FailoverTest, status
 from http11 import Raw
 from namespaces import ip
-from supervised import is_alive
+from survivors import watch_survivors
 
 import secure
 from power import disks_for, stands_still
@@ -130,9 +130,10 @@ class FaultyMachinesTest(FailoverTest):
         return [*pids, machine.server.pid]
 
     def kill_processes(self, machine, pids):
+        survivors = watch_survivors(pids)
         signal_all(pids, signal.SIGKILL)
         machine.await_exit(-signal.SIGKILL)
-        wait_for("the programs have died", lambda: not any(map(is_alive, pids)))
+        wait_for("the programs have died", lambda: not survivors())
 
     @contextlib.contextmanager
     def killed(self, machine):
