@@ -18,7 +18,7 @@ enum { NOW_MS = 100000, LEASE = 7 };
 /* The lease begins with LEFT_MS. A renewal lasts 90% of the TTL of 3 seconds, counted from when the
  * keepalive was sent. */
 enum { LEFT_MS = 1000, RENEWED_MS = 2700 };
-/* A leader counts as stuck if it has not polled etcd for so long. */
+/* A leader counts as stuck if it has not polled etcd for this long. */
 enum { STUCK_MS = 15000 };
 
 /* What the fakes report. By default, a working leader is on a congested network. */

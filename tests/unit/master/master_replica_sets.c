@@ -29,7 +29,7 @@ enum { VOLUMES = 5, DISKS = 4, REPLICAS = 3, KEYS = 2000, SWEPT_MS = 1000 };
 /* Table sizes that hold every set, only the merged sets, and not even those. */
 enum { LARGE = 1 << 20, MEDIUM = 12000, SMALL = 100 };
 static const size_t table_sizes[] = {LARGE, MEDIUM};
-enum { LOST_AFTER_MS = 600000 }; /* A volume that is down for so long counts as lost. */
+enum { LOST_AFTER_MS = 600000 }; /* A volume that is down for this long counts as lost. */
 
 static struct volumes *volumes;
 static struct replica_sets *sets;

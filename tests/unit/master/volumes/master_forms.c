@@ -25,7 +25,7 @@
 
 enum { VOLUMES_MAX = 12, FILES_MAX = 24, ROUNDS = 400, KEYS = 30, SPACE = 1000000 };
 enum { REPLICAS = 3, MANY_REPLICAS = 5 }; /* Values of --replicas. */
-enum { LOST_AFTER_MS = 600000 };          /* A volume that is down for so long counts as lost. */
+enum { LOST_AFTER_MS = 600000 };          /* A volume that is down for this long counts as lost. */
 #define CODE(k, m) ((struct code){k, m})
 
 static struct volumes *volumes;

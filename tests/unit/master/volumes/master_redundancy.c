@@ -16,7 +16,7 @@
 
 enum { STORES = 300, KEYS = 200, VOLUMES_MAX = 6, REPLICAS_MAX = 4 };
 enum { DISKS_PER_VOLUME = 1, SOME_DEVICE = 1, UNKNOWN_DEVICE = 0 };
-enum { LOST_AFTER_MS = 600000 }; /* A volume that is down for so long counts as lost. */
+enum { LOST_AFTER_MS = 600000 }; /* A volume that is down for this long counts as lost. */
 
 /* Adds a volume that is up, runs on the machine "Host", and has the file system `device`. */
 static void add_volume(struct volumes *volumes, const char *zone, uint64_t device)
