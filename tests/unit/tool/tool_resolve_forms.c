@@ -17,6 +17,7 @@
 
 #include "tests/unit/rows.h"
 #include "tests/unit/tool/resolve_fixture.h"
+#include "tests/unit/tool/resolve_volumes.h"
 
 enum { SIZE = 10, REPLICAS = 3, BACKUP_MS = 1000000 };
 
@@ -33,32 +34,6 @@ static void teardown(void)
 {
     record_free(&known);
     end_key();
-}
-
-enum volume { VOLUME_A, VOLUME_B, VOLUME_C, VOLUME_D }; /* Positions in `volumes`. */
-
-struct replica {
-    enum volume volume;
-    uint64_t generation;
-    const char *md5; /* "" if the file has no MD5. */
-    uint64_t created, modified;
-    bool unlinked;
-};
-
-/* Adds an intact replica of 10 bytes to the files that the scan has found. */
-static struct scan_file *add_replica(struct replica replica)
-{
-    struct scan_file *file = add_copy(replica.volume, replica.generation, replica.md5);
-    file->created = replica.created;
-    file->modified = replica.modified;
-    file->unlinked = replica.unlinked;
-    return file;
-}
-#define ADD_REPLICA(...) add_replica((struct replica){__VA_ARGS__})
-
-static void add_tombstone(enum volume volume, uint64_t generation)
-{
-    add_mark(&group.tombstones, volume, generation);
 }
 
 /* Each fragment's MD5 is the object's, with its position as the first digit. */

@@ -14,6 +14,7 @@
  */
 #include "tests/unit/rows.h"
 #include "tests/unit/tool/resolve_fixture.h"
+#include "tests/unit/tool/resolve_volumes.h"
 
 enum { STORE_VOLUMES = 3, REPLICAS = 2 };
 
@@ -31,32 +32,6 @@ static void teardown(void)
 {
     record_free(&known);
     end_key();
-}
-
-enum volume { VOLUME_A, VOLUME_B, VOLUME_C }; /* Positions in `volumes`. */
-
-struct replica {
-    enum volume volume;
-    uint64_t generation;
-    const char *md5; /* "" if the file has no MD5. */
-    uint64_t created, modified;
-    bool unlinked;
-};
-
-/* Adds an intact replica of 10 bytes to the files that the scan has found. */
-static struct scan_file *add_replica(struct replica replica)
-{
-    struct scan_file *file = add_copy(replica.volume, replica.generation, replica.md5);
-    file->created = replica.created;
-    file->modified = replica.modified;
-    file->unlinked = replica.unlinked;
-    return file;
-}
-#define ADD_REPLICA(...) add_replica((struct replica){__VA_ARGS__})
-
-static void add_tombstone(enum volume volume, uint64_t generation)
-{
-    add_mark(&group.tombstones, volume, generation);
 }
 
 static void add_quarantined_file(enum volume volume, uint64_t generation)
