@@ -219,3 +219,31 @@ class SharedLists(unittest.TestCase):
         renamed, without_suite = check_lists.shared_list_problems(path)
         self.assertIn("test_a.Renamed, which does not exist", renamed)
         self.assertIn("test_c, which does not exist", without_suite)
+
+
+class CitedNames(unittest.TestCase):
+    """`make lists` also checks the tests that the planted faults and tools/test.sh name."""
+
+    def setUp(self):
+        self.repository = pathlib.Path(self.enterContext(tempfile.TemporaryDirectory()))
+        (self.repository / "tools").mkdir()
+        (self.repository / "tests/faults").mkdir(parents=True)
+        (self.repository / "tests/faults/test_sample.py").write_text(SAMPLE)
+
+    def problems(self, *, watcher="test_passes", in_script="test_sample.Runs"):
+        """Returns the problems if a planted fault names the method `watcher`, and test.sh `in_script`."""
+        planted = f'WATCHERS = {{"skip-md5": [("test_sample.Runs",\n "{watcher}")]}}\n'
+        (self.repository / "tests/faults/test_planted.py").write_text(planted)
+        (self.repository / "tools/test.sh").write_text(f"suite counted faults release faults {in_script}\n")
+        return list(check_lists.cited_name_problems(self.repository / "tests"))
+
+    def test_names_that_exist_are_accepted(self):
+        self.assertEqual(self.problems(), [])
+
+    def test_a_renamed_watcher_is_reported(self):
+        [problem] = self.problems(watcher="test_renamed")
+        self.assertIn("test_planted.py names test_sample.Runs.test_renamed, which does not exist", problem)
+
+    def test_a_renamed_class_in_the_script_is_reported(self):
+        [problem] = self.problems(in_script="test_sample.Renamed")
+        self.assertIn("test.sh names test_sample.Renamed, which does not exist", problem)
