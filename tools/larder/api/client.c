@@ -586,6 +586,13 @@ enum status client_send_retrying(struct client *client, const struct http_call_s
     return st;
 }
 
+/* A follower redirects any POST to the leader, and following that redirect makes the leader the
+ * current master. This POST has no effect on the leader. */
+enum status client_follow_to_leader(struct client *client)
+{
+    return client_send(client, &harmless_post, ROUTE_HEALTH);
+}
+
 /* Stores the leader's URL in `url`. Leaves it empty if no leader is named, as with a single
  * master. */
 static enum status fetch_leader_url(struct client *client, struct buf *url)
@@ -593,11 +600,9 @@ static enum status fetch_leader_url(struct client *client, struct buf *url)
     enum status st =
         client_request(client, "GET", client->sharded ? ROUTE_STATUS "?own" : ROUTE_STATUS);
 
-    /* If the access key may not read the status, find the leader with a POST instead. A follower
-     * redirects any POST to the leader, and following that redirect makes the leader the current
-     * master. `url` then stays empty. This POST has no effect on the leader. */
+    /* If the access key may not read the status, follow a redirect instead. `url` stays empty. */
     if (!st && (client_status(client) == 401 || client_status(client) == 403))
-        st = client_send(client, &harmless_post, ROUTE_HEALTH);
+        st = client_follow_to_leader(client);
 
     SCOPED_STATUS status = {0};
     buf_clear(url);

@@ -97,6 +97,9 @@ enum status client_send_retrying(struct client *client, const struct http_call_s
 /* Finds the leader, so that the next request goes directly to it. Changes nothing if the master is
  * not part of a cluster. */
 void client_find_leader(struct client *client);
+/* Works like client_find_leader(), but keeps an address that already leads to the leader, such as a
+ * tunnel's. The result is that of client_request(), and is also ST_OK if there is no leader. */
+enum status client_follow_to_leader(struct client *client) MUST_CHECK;
 /* Makes the next request start with the next master in the list. */
 void client_skip_master(struct client *client);
 

@@ -149,6 +149,18 @@ static bool fetch_volumes(struct change *change)
     return ok;
 }
 
+/* Fetches the leader's list, because a follower may not know of the latest change yet. If the store
+ * has no leader, any master's list lets the command explain why it cannot continue. */
+static bool fetch_leaders_volumes(struct change *change)
+{
+    enum status st = client_follow_to_leader(change->client);
+    if (st) {
+        explain(change, st, options_redact(change->argument));
+        return false;
+    }
+    return fetch_volumes(change);
+}
+
 static bool choose(struct change *change)
 {
     return volume_choice_find(&change->choice, &change->store.volumes, change->argument);
@@ -833,7 +845,7 @@ static int choose_and_run(struct change *change)
 {
     bool gives_up_replicas = change->run != add_volume && !change->stops;
     bool needs_list = !volume_choice_is_address(change->argument) || change->run != add_volume;
-    if (needs_list && !fetch_volumes(change))
+    if (needs_list && !fetch_leaders_volumes(change))
         return EXIT_FAILED;
     if (gives_up_replicas && change->store.has_volumes) {
         if (!check_disks(change))
