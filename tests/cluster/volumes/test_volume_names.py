@@ -9,6 +9,7 @@ import socket
 from command_runner import run_larder
 from console import Console
 from harness import ClusterTest, free_port
+from http_relay import HttpRelay
 from terminals import on_terminal
 from timing import racing
 from waiting import wait_for
@@ -201,6 +202,24 @@ class NamesTest(ClusterTest):
         self.assertEqual(self.states(), ["up", "up"])
         verification = cluster.run_larder("verify", "--deep")
         self.assertIn(f"{5 + len(keys)} keys", verification.stdout)
+
+    def test_a_machine_that_gains_a_volume_during_its_drain_is_retired_by_the_next_run(self):
+        cluster = self.store_with_five_objects(volumes=2, replicas=2)
+        early, late = cluster.new_volume(), cluster.new_volume()
+        cluster.run_larder("add-volume", f"localhost:{early.port}")
+
+        def add_the_late_volume(request):
+            if request.path == "/admin/drain":
+                cluster.run_larder("add-volume", f"localhost:{late.port}")
+
+        relay = self.enterContext(HttpRelay(cluster.master.address, before=add_the_late_volume))
+        first_run = cluster.run_larder("retire", "localhost", master=relay.url, exit_status=FAILED)
+        self.assertIn("another volume of localhost has joined the store", first_run.stderr)
+        self.assertNotIn("may be switched off", first_run.output)
+
+        second_run = cluster.run_larder("retire", "localhost")
+        self.assertEqual(second_run.stdout.count("the volume is removed"), 2)
+        self.assertEqual(self.states(), ["up", "up"])
 
     def test_retire_does_not_clear_the_disks_while_another_volume_is_offline(self):
         cluster = self.store_with_five_objects(volumes=3, replicas=2)

@@ -711,6 +711,25 @@ static void say_whether_to_erase(const struct change *change)
         buf_text(&names), change->argument);
 }
 
+/* Returns false, with a message, if the machine has gained a volume since its volumes were chosen.
+ * A drain can take hours, and the machine must not be switched off with that volume. */
+static bool has_chosen_all(const struct change *change)
+{
+    SCOPED_VOLUME_LIST volumes = {0};
+    if (wait_fetch_volumes(change->client, &volumes))
+        return false;
+
+    struct volume_choice current = {0};
+    bool is_found = volume_choice_find(&current, &volumes, change->argument);
+    bool has_gained = current.count > change->choice.count;
+    volume_choice_free(&current);
+
+    if (has_gained)
+        output_error("another volume of %s has joined the store during the drain",
+                     change->argument);
+    return is_found && !has_gained;
+}
+
 /* Drains and removes the chosen volumes. `machine` is NULL if no roster lists them. */
 static bool remove_machine(struct change *change, const struct roster_machine *machine)
 {
@@ -727,7 +746,7 @@ static bool remove_machine(struct change *change, const struct roster_machine *m
         return false;
 
     change->has_moved_all = has_moved_all(change);
-    if (interrupt_seen()) {
+    if (interrupt_seen() || !has_chosen_all(change)) {
         output_error("%s is not retired yet; run the command again", change->argument);
         return false;
     }
