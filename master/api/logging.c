@@ -74,6 +74,13 @@ static bool is_denied_probe(const struct http_trace *trace, const struct http_he
            (head->method == HTTP_HEAD && http_head_has_path(head, ROUTE_VOLUMES));
 }
 
+/* Returns whether the request is the POST with which a command finds the leader. It has no effect,
+ * and would look like a stranger's attempt to change something. */
+static bool is_search_for_leader(const struct http_head *head)
+{
+    return head->method == HTTP_POST && http_head_has_path(head, ROUTE_HEALTH);
+}
+
 static void log_request(const struct master *master, struct http_request *req)
 {
     struct http_trace *trace = http_request_trace(req);
@@ -85,6 +92,8 @@ static void log_request(const struct master *master, struct http_request *req)
     /* The reason for an invalid admin request may quote its body, which can contain a secret. */
     bool has_reason = is_admin ? request_log_is_denial(trace) : request_log_is_refusal(trace);
     if (is_admin && !trace->user[0] && !has_reason && is_between_servers(req))
+        return;
+    if (!has_reason && is_search_for_leader(head))
         return;
 
     if (trace->user[0] || trace->by_secret)

@@ -315,6 +315,17 @@ class AccessLog(LifecycleTest, ShardsTest):
         self.ok(fetch("POST", cluster.master.url + "/admin/add-volume", added.encode()))
         await_line(log, "changes", operation="POST /admin/add-volume", detail="added " + added)
 
+    def test_a_commands_search_for_the_leader_is_not_logged(self):
+        log, options = self.log_options()
+        cluster = self.start_s3_store(*options, volumes=1)
+
+        cluster.run_larder("drain", "--stop", cluster.volumes[0].address)
+        cluster.master.stop()  # This writes out any lines that are still queued.
+
+        operations = [line["operation"] for line in lines(log)]
+        self.assertIn("POST /admin/drain", operations)
+        self.assertNotIn("POST /admin/health", operations)
+
     def test_a_nearly_full_disk_is_left_alone(self):
         log, options = self.log_options()
         cluster = self.new_cluster(volumes=1, master_options=options)
