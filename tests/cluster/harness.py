@@ -384,10 +384,16 @@ class Cluster:
         return Server("master", argv, self.port, "/admin/health", self.path("master.log"))
 
     def start_master(self, ready=True):
-        """A new store is ready once it has a volume for each replica, but tests count on all volumes."""
+        """A new store is ready once it has a volume for each replica, but tests count on all volumes.
+
+        If a new store has several masters and `ready` is true, the first master becomes the leader."""
         first = not os.path.exists(self.master.log)
+        founder, *others = self.first_masters()
         with timing.racing():
-            for master in self.first_masters():
+            founder.start()
+            if ready and first and others:  # Another master could otherwise win the election.
+                self.wait_master_ready()
+            for master in others:
                 master.start()
         if ready:
             self.wait_master_ready()

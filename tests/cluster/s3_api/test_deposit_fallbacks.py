@@ -83,10 +83,12 @@ class Fallbacks(DepositTest):
         for volume, zone in zip(cluster.volumes, ["a", "a", "b"]):
             volume.argv += ["--zone", zone]
         # Only the follower gives up on a paused volume quickly. The leader waits for 60 seconds.
-        cluster.masters[1].argv += ["--voltimeout=500ms"]
+        _, impatient_master = cluster.masters
+        impatient_master.argv += ["--voltimeout=500ms"]
         start_together(cluster.volumes)
         cluster.start_master()
         self.use(cluster)
+        self.assertIs(self.follower, impatient_master)
         self.await_deposits()
 
         distant = cluster.volumes[2]  # This is the only volume in zone b.

@@ -1,4 +1,7 @@
-"""The shared harness notices a wrong exit status, a sanitizer's report, and a condition that never holds."""
+"""The shared harness notices a wrong exit status, a sanitizer's report, and a condition that never holds.
+
+It also makes the first master the leader of a new store.
+"""
 import re
 import socket
 import types
@@ -6,6 +9,7 @@ import unittest
 from unittest import mock
 
 from command_runner import ANY, FAILURE, run_command
+from masters import MastersTest
 from tcp_relay import TcpRelay
 from waiting import wait_for, wait_for_log
 
@@ -91,3 +95,20 @@ class Relays(unittest.TestCase):
         with self.assertRaisesRegex(AssertionError, "a hook of the relay has failed"), Buggy() as relay:
             with socket.create_connection(relay.server_address) as client:
                 self.assertEqual(client.recv(1), b"")  # To the client, it looks like a lost connection.
+
+
+class NewStores(MastersTest):
+    def test_the_first_master_leads_before_the_second_starts(self):
+        cluster = self.new_masters(masters=2, volumes=1, start=False)
+        first, second = cluster.masters
+        cluster.volumes[0].start()
+        start_second = second.start
+
+        def start_second_if_first_leads():
+            self.assertEqual(cluster.state(first)["role"], "writer")
+            start_second()
+
+        with mock.patch.object(second, "start", start_second_if_first_leads):
+            cluster.start_master()
+
+        self.assertEqual(cluster.followers(), [second])
