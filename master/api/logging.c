@@ -74,8 +74,8 @@ static bool is_denied_probe(const struct http_trace *trace, const struct http_he
            (head->method == HTTP_HEAD && http_head_has_path(head, ROUTE_VOLUMES));
 }
 
-/* Returns whether the request is the POST with which a command finds the leader. It has no effect,
- * and would look like a stranger's attempt to change something. */
+/* Returns whether the request is the POST with which a command finds the leader. The request
+ * changes nothing, but in the log it would look like a stranger's attempt to change something. */
 static bool is_search_for_leader(const struct http_head *head)
 {
     return head->method == HTTP_POST && http_head_has_path(head, ROUTE_HEALTH);

@@ -711,8 +711,10 @@ static void say_whether_to_erase(const struct change *change)
         buf_text(&names), change->argument);
 }
 
-/* Returns false, with a message, if the machine has gained a volume since its volumes were chosen.
- * A drain can take hours, and the machine must not be switched off with that volume. */
+/* Returns false, with a message, if the machine has gained a volume since its volumes were chosen,
+ * or if that cannot be checked. A drain can take hours, and the machine must not be switched off
+ * while a new volume is in use. Comparing the counts is enough, because remove_drained() fails if
+ * someone else has removed a chosen volume. */
 static bool has_chosen_all(const struct change *change)
 {
     SCOPED_VOLUME_LIST volumes = {0};
