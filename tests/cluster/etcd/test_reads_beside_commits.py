@@ -130,6 +130,8 @@ class ReadsBesideCommitsTest(MastersTest):
         for master in cluster.masters:
             master.argv[master.argv.index("--cluster") + 1] = self.relay.url
             master.argv += ["--s3", str(free_port())]
+            # The master stops before the relay closes. It would otherwise retry a commit for a minute.
+            self.addCleanup(master.stop)
         start_together(cluster.volumes)
         cluster.start_master()
 

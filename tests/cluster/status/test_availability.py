@@ -150,3 +150,7 @@ class HandMadeCluster(MastersTest):
 
         text = await_status(self.status, "reaches no quorum", "majority of etcd's nodes")
         self.assertNotIn("--sole-master", text)
+
+        # The status recovers with etcd. Without etcd, a commit could also keep the leader from stopping.
+        self.cluster.etcds[0].start()
+        await_status(self.status, "1 of the 1 members of etcd in --cluster is healthy")
