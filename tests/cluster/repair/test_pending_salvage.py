@@ -79,6 +79,16 @@ class PendingSalvage(LateTest):
         self.assertEqual(md5(response.body), MD5)
         self.close_upload_and_assert_repaired()
 
+    def test_verify_repairs_both_replicas_if_both_are_corrupt(self):
+        first, second = self.store_pending_object(replicas=2)
+        flip_in_file(first, at=3 * MIB)
+        flip_in_file(second, at=4 * MIB)
+
+        self.cluster.run_larder("verify", "--deep", "--repair", "--settle=1ms")
+
+        md5s = [md5(pathlib.Path(path).read_bytes()) for path in files_of(self.cluster, self.key)]
+        self.assertEqual(md5s, [MD5, MD5])
+
     def test_different_parts_that_go_bad_before_the_completion_are_repaired(self):
         self.start_store(replicas=2)
         if not is_on_ext4(self.cluster.volumes[0]):

@@ -266,6 +266,27 @@ class Replicas(SalvageTest):
 
         self.await_repair(THREE_REPLICAS)
 
+    def test_verify_repairs_every_replica_if_all_are_corrupt(self):
+        store = self.store_replicas()
+        flip_in_file(self.files[0].path, at=12 * BLOCK)
+        flip_in_file(self.files[1].path, at=13 * BLOCK)
+        flip_in_file(self.files[2].path, at=14 * BLOCK)
+
+        store.run_larder("verify", "--deep", "--repair", "--settle=1ms")
+
+        self.assertEqual(self.file_md5s(), self.intact_md5s)
+
+    def test_verify_repairs_every_replica_if_a_program_has_modified_all(self):
+        """Such a file has a new time, so a salvaged replica cannot replace it until it is quarantined."""
+        store = self.store_replicas()
+        for file, block in zip(self.files, [12, 13, 14]):
+            flip_in_file(file.path, at=block * BLOCK)
+            pathlib.Path(file.path).touch()
+
+        store.run_larder("verify", "--deep", "--repair")
+
+        self.assertEqual(self.file_md5s(), self.intact_md5s)
+
     def test_a_repair_succeeds_although_its_sources_turn_out_to_be_corrupt(self):
         store = self.store_replicas()
         self.stop_master_and_quarantine({0: [0]})

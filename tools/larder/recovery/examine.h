@@ -72,6 +72,7 @@ struct findings {
     bool is_acknowledged; /* Whether that loss is acknowledged. */
     enum naming naming;   /* The naming scheme of that version's files. */
     bool has_fragments;   /* Whether the record lists any. */
+    bool awaits_md5;      /* Whether the master has yet to compute the version's MD5. */
     /* If the version is unreadable, the fragments that would help, and that no volume has. */
     struct label_set lacking;
 };

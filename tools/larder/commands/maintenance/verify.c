@@ -458,8 +458,18 @@ static void update_record(struct checker *checker, const struct key *key)
     }
 }
 
+/* Returns whether a repair may depend on work in the background. A volume may have to
+ * quarantine a corrupt replica before a salvaged one can take its place. A pending MD5 must be
+ * computed before a check can tell which replicas are corrupt. */
+static bool awaits_background_work(const struct findings *findings)
+{
+    return findings->unreadable ? findings->bad.corrupt != 0 : findings->awaits_md5;
+}
+
 /*
- * Asks the master to repair a key, and returns true if the key has no problems afterwards.
+ * Asks the master to repair a key, and returns true if the key has no problems afterwards. If all
+ * replicas are corrupt, a repair restores at most one of them. The repair is therefore repeated
+ * while it changes which replicas are bad, or while it awaits work in the background.
  *
  * Corrupt replicas are reported to the master first. The master does not read every replica during
  * a repair, so without the report it could treat a corrupt replica as intact. After a successful
@@ -467,16 +477,35 @@ static void update_record(struct checker *checker, const struct key *key)
  */
 static bool repair_key(struct checker *checker, const struct key *key)
 {
-    if (checker->findings.bad.corrupt)
-        (void)send_findings(checker, key, false);
+    enum { TRIES = 5, FIRST_PAUSE_MS = 500 };
+    const struct findings *findings = &checker->findings;
 
-    if (!examiner_repair(checker->examiner, key, &checker->findings))
-        return false;
-    if (!check_key(checker, key) || checker->findings.count)
-        return false;
+    for (int i = 0; i < TRIES; i++) {
+        const struct bad_replicas before = findings->bad;
+        bool must_wait = awaits_background_work(findings);
+        if (before.corrupt)
+            (void)send_findings(checker, key, false);
 
-    (void)send_findings(checker, key, false);
-    return true;
+        bool is_accepted = examiner_repair(checker->examiner, key, findings);
+        if (must_wait)
+            interrupt_sleep((unsigned long long)FIRST_PAUSE_MS << i);
+        else if (!is_accepted)
+            return false;
+
+        if (!check_key(checker, key))
+            return false;
+        if (!findings->count) {
+            (void)send_findings(checker, key, false);
+            return true;
+        }
+
+        bool has_bad_replicas = findings->bad.missing || findings->bad.corrupt;
+        bool has_other_bad_replicas =
+            has_bad_replicas && !bad_replicas_equal(findings->bad, before);
+        if (!must_wait && !has_other_bad_replicas)
+            return false;
+    }
+    return false;
 }
 
 static bool has_problem(const struct findings *findings, enum problem problem)
