@@ -83,7 +83,8 @@ class Growth(FailoverTest):
             self.assert_serves(machine)
             download = self.expect(machine.s3().get("/photos/0"), 200)
             self.assertEqual(download.body, self.stored["/photos/0"])
-            self.expect(machine.request("PUT", "/photos/0", b"other"), 403)
+            # The rebalance after a join may have locked the key for a moment.
+            self.soon(partial(machine.request, "PUT", "/photos/0", b"other"), 403)
             wait_for("the console responds", partial(console_responds, machine), every=0.1, ignoring=OSError)
             self.assertEqual(machine.record()["format"], CLUSTER_FORMAT)
 
