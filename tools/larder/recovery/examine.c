@@ -302,7 +302,7 @@ static void check_files(struct comparison *comparison)
     struct findings *findings = comparison->findings;
     findings->unreadable = !form_is_readable(record->labels, record->location_count, usable);
     findings->is_acknowledged = findings->unreadable && record->loss_acknowledged;
-    findings->awaits_md5 = record->md5_pending && !record->md5[0];
+    findings->awaits_md5 = record_awaits_md5(record);
     findings->has_fragments = record_has_fragments(record);
     findings->naming = record->naming;
     findings->generation = record->generation;
