@@ -477,3 +477,7 @@ class OffsiteUpgradeTest(CodingUpgradeTest):
     """test_upgraded_uploads.py covers this release's parts in place."""
 
     EARLIER = "dd3da6e7"
+
+
+class NightsUpgradeTest(CodingUpgradeTest):
+    EARLIER = "92c5e61c"  # release 1.7.0

@@ -345,6 +345,10 @@ class OffsiteReleaseMachines(EncryptingMachines):
     EARLIER = "dd3da6e7"  # release 1.6.0
 
 
+class NightsReleaseMachines(EncryptingMachines):
+    EARLIER = "92c5e61c"  # release 1.7.0
+
+
 class ListedMachines(EarlierStore, FailoverTest):
     EARLIER = "48906a19"  # release 1.1.0
 
