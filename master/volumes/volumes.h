@@ -265,8 +265,8 @@ bool volumes_support(struct volumes *volumes, const char *location, enum feature
 /* Returns true if the location's volume has answered a health check since this master started. */
 bool volumes_has_responded(struct volumes *volumes, const char *location);
 /* Returns true if the store has volumes, and all of them have declared --encrypted-disks. A volume
- * that is down or foreign keeps its last declaration. One that has not responded since this master
- * started, or since its address changed, has none. This function takes no lock. */
+ * that is down or foreign keeps its last declaration. One that has never responded to this master
+ * at its present address has none. This function takes no lock. */
 bool volumes_all_encrypted(struct volumes *volumes);
 /* Returns true if at least one of the store's volumes has declared that. */
 bool volumes_any_encrypted(struct volumes *volumes);

@@ -144,11 +144,15 @@ static void apply_facts(struct volumes *volumes, struct volume *volume,
         memcpy(volume->facts.address, volume->name, volume->name_len + 1);
     volume->facts.drain_changes = before.drain_changes + (before.draining != facts->draining);
 
-    if (strcmp(before.address, volume->facts.address) != 0 && volume->checked) {
+    bool has_moved = strcmp(before.address, volume->facts.address) != 0;
+    if (has_moved && volume->checked) {
         volumes_set_state(volume, VOLUME_UNKNOWN, "its address has changed");
         volume->lost = false;
         volume->missed_checks = 0;
-        volume->encrypted = false; /* Its files may have been copied to other disks. */
+    }
+    if (has_moved) { /* Its files may have been copied to other disks. */
+        volume->encrypted = false;
+        volume->declaration = DECLARATION_UNKNOWN;
     }
 
     volumes_update_encrypted(volumes);

@@ -27,6 +27,9 @@ struct disk_memory {
     uint64_t stamp; /* The highest stamp that the disk has reported. */
 };
 
+/* What a master remembers of a volume's --encrypted-disks, also across its own restarts. */
+enum declaration { DECLARATION_UNKNOWN, DECLARATION_ABSENT, DECLARATION_MADE };
+
 struct volume {
     char name[VOLUME_NAME_MAX + 1];
     size_t name_len;
@@ -73,6 +76,7 @@ struct volume {
     uint64_t marks[VOLUME_DISKS];            /* The disks' last reported marks; see disks.h. */
     struct disk_stamps stamps[VOLUME_DISKS]; /* The disks' last reported stamps. */
     struct disk_memory memory[VOLUME_DISKS];
+    enum declaration declaration;
     struct layout_warning warnings[LAYOUT_WARNINGS];
     /* The last call of volumes_await_space(). `size` is 0 if there was none. */
     struct {
