@@ -351,13 +351,33 @@ static const struct option_group help_groups[] = {
     {0},
 };
 
+/* Returns the harm that a line in a file would do at a later start, or NULL if it does none. */
+static const char *find_later_harm(const char *name, const char *value)
+{
+    if (strcmp(name, "replace") == 0 && *value)
+        return "take the mount point of an unmounted disk for a new disk";
+    if (strcmp(name, "allow-loss") == 0 && strcmp(value, "true") == 0)
+        return "give up a disk that has the last replicas of objects";
+    return NULL;
+}
+
 /*
- * Adds an option to the list of given options. It refuses a URL in `fallback` that has a user or a
- * query, because the master gets that value as an argument.
+ * Adds an option to the list of given options. It refuses a line that is meant for only one start.
+ * It also refuses a URL in `fallback` that has a user or a query, because the master gets that
+ * value as an argument.
  */
 static bool note_given(void *list, const struct option_spec *option, const char *value,
                        const char *file, unsigned line)
 {
+    const char *harm = file ? find_later_harm(option->name, value) : NULL;
+    if (harm) {
+        output_error("%s:%u: %s cannot be set in a configuration file, because a later start could "
+                     "%s. Delete the line. Use 'larder disk', or give --%s on the command line, "
+                     "once",
+                     file, line, option->name, harm, option->name);
+        return false;
+    }
+
     if (strcmp(option->name, "fallback") != 0 || !strpbrk(value, "@?"))
         return given_add((struct given **)list, option, value, file, line);
     output_error("%s:%u: fallback: the URL may contain a secret, which all users would see in the "
