@@ -105,6 +105,16 @@ class Encryption(ShardedS3Test):
 
         self.assert_s3_error(refusal, 501, "NotImplemented")
 
+    def test_a_copy_onto_itself_that_only_asks_for_encryption_is_refused(self):
+        """After such a copy, `s3cmd mv --server-side-encryption` would delete the object."""
+        self.start_store_with_encrypted_bucket()
+        key = self.bucket + "/k"
+        self.ok(self.s3.put(key, b"v"))
+
+        refusal = self.s3.copy(key, key, {ENCRYPTION_HEADER: "AES256"})
+
+        self.assert_s3_error(refusal, 400, "InvalidRequest")
+
     def test_a_rule_can_be_deleted_and_set_again(self):
         self.start_store_with_encrypted_bucket()
 

@@ -129,23 +129,13 @@ class ConfiguredHeaders(LockTest):
         response = self.ok(self.send_partly_signed("GET", unsigned=key_and_md5, expires=600, **algorithm))
         self.assertEqual(response.body, b"new")
 
-    def test_a_storage_class_or_an_encryption_justifies_a_copy_onto_itself(self):
-        """Such a copy must change something. These headers count as a change, unless they are empty."""
-        key = self.object_key
-        metadata = {"content-type": "text/odd", "x-amz-meta-colour": "blue"}
-        self.put(metadata)
-
-        for name, value in ("x-amz-storage-class", "STANDARD_IA"), ("x-amz-server-side-encryption", "AES256"):
-            with self.subTest(name):
-                self.assert_invalid(self.s3.copy(key, key, {name: ""}))
-                self.ok(self.s3.copy(key, key, {name: value}))
-                self.assert_object(key, b"value", metadata)
-
     def test_a_move_onto_itself_fails_before_the_client_deletes_the_source(self):
         self.put()
         headers_of_s3cmd = {"x-amz-storage-class": "STANDARD", "x-amz-metadata-directive": "COPY"}
 
-        self.assert_invalid(self.s3.copy(self.object_key, self.object_key, headers_of_s3cmd))
+        for more in {}, {"x-amz-storage-class": "STANDARD_IA"}:
+            with self.subTest(more):
+                self.assert_invalid(self.s3.copy(self.object_key, self.object_key, headers_of_s3cmd | more))
 
     def test_an_object_has_no_annotations(self):
         version = self.put()
