@@ -137,6 +137,15 @@ class ConfiguredHeaders(LockTest):
             with self.subTest(more):
                 self.assert_invalid(self.s3.copy(self.object_key, self.object_key, headers_of_s3cmd | more))
 
+    def test_a_plus_in_a_copys_source_is_a_space_only_if_every_slash_is_escaped(self):
+        self.ok(self.s3.put(self.bucket + "/a b", b"space"))
+        self.ok(self.s3.put(self.bucket + "/a+b", b"plus"))
+
+        for name, content in ("%2Fa+b", b"space"), ("%2Fa%2Bb", b"plus"), ("/a+b", b"plus"):
+            with self.subTest(name):
+                self.ok(self.s3.put(self.object_key, None, {"x-amz-copy-source": self.bucket[1:] + name}))
+                self.assert_body(self.s3.get(self.object_key), content)
+
     def test_an_object_has_no_annotations(self):
         version = self.put()
 
