@@ -10,9 +10,15 @@
 #include <string.h>
 
 #include "common/base/files/durable.h"
+#include "common/base/hashes/crc.h"
+#include "common/base/text.h"
+
+/* A bound upload ID ends with this mark, and four digits of its key's checksum. */
+#define BINDING_MARK "b0d1"
 
 enum {
     TIME_DIGITS = 12,
+    BINDING_DIGITS = 8,
     OBJECT_MAX = 1 + KEY_BUCKET_MAX + 1 + KEY_MAX,
     /* The position of the letter that tells buckets, uploads and parts apart in an internal key. */
     KIND = sizeof KEY_INTERNAL - 1
@@ -34,6 +40,26 @@ bool names_new_id(uint64_t now_ms, char id[UPLOAD_ID + 1])
         return false;
     memcpy(id, now, TIME_DIGITS);
     return true;
+}
+
+static void format_binding(const struct key *key, char binding[BINDING_DIGITS + 1])
+{
+    uint32_t checksum = crc32c_update(0, key->bytes, key->len);
+    (void)snprintf(binding, BINDING_DIGITS + 1, BINDING_MARK "%04" PRIx32, checksum & 0xffff);
+}
+
+void names_bind_id(char id[UPLOAD_ID + 1], const struct key *key)
+{
+    format_binding(key, id + UPLOAD_ID - BINDING_DIGITS);
+}
+
+bool names_id_is_of_other_key(const char *id, const struct key *key)
+{
+    char expected[BINDING_DIGITS + 1];
+    format_binding(key, expected);
+
+    const char *binding = id + UPLOAD_ID - BINDING_DIGITS;
+    return text_after_prefix(binding, BINDING_MARK) && strcmp(binding, expected) != 0;
 }
 
 uint64_t names_time(const char *id)

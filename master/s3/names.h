@@ -11,7 +11,7 @@
  * headers of the future object. Parts are stored at the replica locations of /BUCKET/NAME.
  *
  * "\1" is the byte 0x01, with no spaces around it. An upload ID has 32 hex digits, of which the
- * first 12 are the time at which the upload began.
+ * first 12 are the time at which the upload began. Its last 8 may bind it to the object's key.
  */
 #ifndef LARDER_MASTER_S3_NAMES_H
 #define LARDER_MASTER_S3_NAMES_H
@@ -33,6 +33,11 @@ void names_part(struct key *to, const struct key *upload, unsigned number);
 
 /* Generates an upload ID. Returns false if no random bytes are available. */
 bool names_new_id(uint64_t now_ms, char id[UPLOAD_ID + 1]) MUST_CHECK;
+/* Replaces the end of a new upload ID with a mark and a checksum of the object's key. */
+void names_bind_id(char id[UPLOAD_ID + 1], const struct key *key);
+/* Returns whether a valid upload ID is bound to another key. Unlike a lookup, this tells a wrong key
+ * from an upload that has ended. It misses one wrong key in 65,536. */
+bool names_id_is_of_other_key(const char *id, const struct key *key) MUST_CHECK;
 /* Returns the upload's start time, in milliseconds since 1970. */
 uint64_t names_time(const char *id);
 /* Sets `to` to the upload marker's key, given the internal key of a part or of the marker itself.

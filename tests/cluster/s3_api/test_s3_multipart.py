@@ -77,6 +77,16 @@ class UploadTest(S3Test):
         listing = self.ok(self.s3.get(key, uploadId=upload))
         self.assertEqual(texts(listing, "Part/PartNumber"), ["1", "2"])
 
+    def test_an_abort_with_the_wrong_key_does_not_report_success(self):
+        key = self.bucket + "/k"
+        upload = self.begin_multipart(key, [b"a"])
+
+        self.assert_s3_error(self.s3.delete(key + "2", uploadId=upload), 404, "NoSuchUpload")
+        self.ok(self.s3.get(key, uploadId=upload))
+
+        # An ID that is not bound to a key may belong to an upload that has ended.
+        self.expect(self.s3.delete(key, uploadId="0" * 32), 204)
+
     def test_a_part_number_must_be_between_1_and_10000(self):
         key = self.bucket + "/k"
         upload = self.begin_multipart(key, [b"a", b"b"])
