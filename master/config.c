@@ -191,6 +191,9 @@ static const struct option_spec specs[] = {
     {"secret", 0, OPTION_TEXT, &parsed.secret, 0, 0, NULL, "FILE",
      "file with the cluster secret, which signs requests between servers (default: requests are "
      "not signed)"},
+    {"protected-volumes", 0, OPTION_FLAG, &parsed.protected_volumes, 0, 0, NULL, NULL,
+     "declare that strangers cannot reach the volume servers, for example because of a firewall; "
+     "--credentials then needs no --secret"},
 };
 static const struct option_program program = {
     .name = "larder-master",
@@ -212,7 +215,8 @@ static const struct option_group help_groups[] = {
     {"Options", "db volumes replicas subvolumes port listen s3 credentials secret overwrite "
                 "protect log-level"},
     {"Network and TLS",
-     "advertise tls- previous-secret relay fallback name cors trusted-proxy socket-dir"},
+     "advertise tls- previous-secret protected-volumes relay fallback name cors trusted-proxy "
+     "socket-dir"},
     {"Redundancy and repair", "min-replicas erasure md5sum voltimeout down-after repair-share "
                               "audit-days wake-hours orphan-after grace"},
     {"S3 and events", "s3- client-keys abandon-after webhooks webhook-"},
@@ -461,6 +465,35 @@ static bool check_oidc(struct config *config)
     return true;
 }
 
+/* Returns whether the master listens beyond loopback, or lists a volume server that does. */
+static bool is_on_network(const struct config *config)
+{
+    for (size_t i = 0; i < config->volumes.count; i++) {
+        struct address address;
+        const char *volume = config->volumes.items[i];
+        const char *why =
+            address_parse(&address, volume, strlen(volume), ADDRESS_PATH | ADDRESS_ANY_SCHEME);
+        if (!why && !address_is_loopback(address.host))
+            return true;
+    }
+
+    return !address_is_loopback(config->listen) ||
+           (config->s3 && !address_is_loopback(config->s3_listen));
+}
+
+static bool check_volumes_are_closed(const struct config *config)
+{
+    if (!config->credentials || secret_is_set() || config->protected_volumes ||
+        !is_on_network(config))
+        return true;
+
+    return usage_error(
+        "--credentials needs --secret on a network, because the volume servers would otherwise "
+        "give private objects to anyone. Give all servers the same --secret FILE. If strangers "
+        "cannot reach the volume servers, which nginx volumes require, give --protected-volumes "
+        "instead; see larder-services(7)");
+}
+
 /* Fills in the remaining defaults, validates the options, and loads the cluster secret and the TLS
  * files. Prints an error and returns false on failure. */
 static bool finish_config(struct config *config)
@@ -510,6 +543,8 @@ static bool finish_config(struct config *config)
         return usage_error(secret_error);
     if (options_drop_if_empty(&config->socket_dir) && !secret_is_set())
         return usage_error("--socket-dir requires --secret");
+    if (!check_volumes_are_closed(config))
+        return false;
 
     char why[HTTP_TLS_WHY_SIZE];
     if (!http_tls_setup(&config->tls, why))

@@ -89,6 +89,7 @@ struct config {
     unsigned long long erasure_above; /* Objects up to this size keep their replicas. */
     unsigned erasure_pause_ms;        /* The shortest pause before a walk of the conversion job. */
 
+    bool protected_volumes; /* --credentials needs no --secret, even on the network. */
     bool client_keys; /* New objects may be encrypted with a client's key. */
 };
 

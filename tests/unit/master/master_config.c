@@ -203,10 +203,24 @@ START_TEST(bad_command_lines)
         "--db /x --join user@a:1",
         "--db /x --fallback a:x",
         "--db /x --s3 a",
+        /* Without --secret, the volume servers would be open to the network. */
+        "--db /x --credentials /c --listen 0.0.0.0",
+        "--db /x --credentials /c --s3 0.0.0.0:9000",
+        "--db /x --credentials /c --volumes localhost:3001,store2:3001",
     };
 
     ck_assert_ptr_nonnull(freopen("/dev/null", "w", stderr)); /* This hides the error messages. */
     ck_assert_int_eq(read_line(lines[_i]), OPTIONS_BAD);
+}
+END_TEST
+
+START_TEST(credentials_need_no_secret_on_loopback_or_with_protected_volumes)
+{
+    ck_assert_int_eq(read_line("--db /x --credentials /c --s3 9000 -v 127.0.0.2:1"), OPTIONS_OK);
+    config_free(&config);
+
+    ck_assert_int_eq(read_line("--db /x --credentials /c --listen 0.0.0.0 --protected-volumes"),
+                     OPTIONS_OK);
 }
 END_TEST
 
@@ -248,6 +262,7 @@ int main(void)
 {
     const TTest *const tests[] = {the_listen_address_may_have_brackets,
                                   defaults,
+                                  credentials_need_no_secret_on_loopback_or_with_protected_volumes,
                                   minikeyvalues_options,
                                   our_own_options,
                                   erasure_is_unset_off_or_a_code,
@@ -259,7 +274,7 @@ int main(void)
     TCase *tcase = suite_case(suite, "config", tests);
     tcase_add_checked_fixture(tcase, NULL, teardown);
     tcase_add_loop_test(tcase, a_majority_must_be_durable, 1, 7);
-    tcase_add_loop_test(tcase, bad_command_lines, 0, 18);
+    tcase_add_loop_test(tcase, bad_command_lines, 0, 23);
     tcase_add_loop_test(tcase, the_fallback_stays_as_typed_in_the_settings, 0, 5);
     return suite_run(suite);
 }
