@@ -155,6 +155,9 @@ static const struct option_spec specs[] = {
     {"client-keys", 0, OPTION_FLAG, &parsed.client_keys, 0, 0, NULL, NULL,
      "let S3 clients encrypt objects with their own keys (SSE-C); after the first such object, "
      "release 1.4.0 refuses the store (default: off)"},
+    {"allow-unencrypted", 0, OPTION_FLAG, &parsed.allow_unencrypted, 0, 0, NULL, NULL,
+     "store uploads that ask for AES256 as plain text if a volume lacks --encrypted-disks "
+     "(default: refuse them)"},
     {"abandon-after", 0, OPTION_DURATION, &parsed.abandon_after_ms, 1, 0xffffffff, NULL, "TIME",
      "delete multipart uploads left open this long (default: 7d)"},
     {"lifecycle-day", 0, OPTION_DURATION, &parsed.lifecycle_day_ms, 1, DAY_MS, NULL, "TIME",
@@ -219,7 +222,7 @@ static const struct option_group help_groups[] = {
      "socket-dir"},
     {"Redundancy and repair", "min-replicas erasure md5sum voltimeout down-after repair-share "
                               "audit-days wake-hours orphan-after grace"},
-    {"S3 and events", "s3- client-keys abandon-after webhooks webhook-"},
+    {"S3 and events", "s3- client-keys allow-unencrypted abandon-after webhooks webhook-"},
     {"Access log", "access-log access-log-"},
     {"Single sign-on", "oidc-"},
     {"Several masters", "cluster cluster- session-ttl log-retain stale-reads join"},

@@ -30,6 +30,7 @@ const char *const roster_option_names[ROSTER_OPTIONS] = {
     [SHARED_REPAIR_SHARE] = "repair-share",
     [SHARED_ERASURE] = "erasure",
     [SHARED_CLIENT_KEYS] = "client-keys",
+    [SHARED_ALLOW_UNENCRYPTED] = "allow-unencrypted",
 };
 
 static const char *const mode_names[] = {[ROSTER_SINGLE] = "single",

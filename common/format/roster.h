@@ -64,6 +64,7 @@ enum roster_option {
     SHARED_REPAIR_SHARE,
     SHARED_ERASURE,
     SHARED_CLIENT_KEYS,
+    SHARED_ALLOW_UNENCRYPTED,
     ROSTER_OPTIONS
 };
 extern const char *const roster_option_names[ROSTER_OPTIONS];

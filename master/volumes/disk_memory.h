@@ -1,6 +1,6 @@
 /*
  * This module saves and loads the marks and stamps that this master has seen on each disk (see
- * disks.h).
+ * disks.h), and whether each volume has declared --encrypted-disks.
  *
  * The entries are not part of the index's log, so saving them does not advance its sequence number.
  * In a cluster, each master saves the results of its own health checks.

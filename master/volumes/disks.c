@@ -232,6 +232,26 @@ static uint64_t expected_mark(const struct volume *volume, size_t slot)
     return MARK_UNKNOWN;
 }
 
+/* Returns what the volume declares if it is up, and otherwise what it last declared. */
+static enum declaration current_declaration(const struct volume *volume)
+{
+    if (volume->state != VOLUME_UP)
+        return volume->declaration;
+    return volume->encrypted ? DECLARATION_MADE : DECLARATION_ABSENT;
+}
+
+bool disks_any_undeclared(struct volumes *volumes)
+{
+    bool found = false;
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    for (size_t i = 0; i < volumes->count && !found; i++) {
+        const struct volume *volume = volumes->list[i];
+        found = !volume->facts.removed && current_declaration(volume) == DECLARATION_ABSENT;
+    }
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    return found;
+}
+
 bool disks_learn(struct volumes *volumes, const char *name)
 {
     bool changed = false;
@@ -252,6 +272,11 @@ bool disks_learn(struct volumes *volumes, const char *name)
 
         changed = changed || memcmp(&memory, &volume->memory[i], sizeof memory) != 0;
         volume->memory[i] = memory;
+    }
+
+    if (volume && volume->declaration != current_declaration(volume)) {
+        volume->declaration = current_declaration(volume);
+        changed = true;
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
     return changed;
@@ -390,6 +415,12 @@ void disks_describe_memory(struct volumes *volumes, const char *name, struct buf
     size_t count = 0;
     (void)pthread_rwlock_rdlock(&volumes->lock);
     const struct volume *volume = volumes_by_name(volumes, name);
+    if (volume && volume->declaration != DECLARATION_UNKNOWN) {
+        json_begin(out);
+        json_put_bool(out, "encrypted", volume->declaration == DECLARATION_MADE);
+        count++;
+    }
+
     for (size_t i = 0; volume && i < VOLUME_DISKS; i++) {
         if (!volume->memory[i].mark && !volume->memory[i].stamp)
             continue;
@@ -441,8 +472,12 @@ static struct disk_memory parse_disk(const struct json *json)
 static void read_memory(void *arg, const char *name, const struct json *json)
 {
     struct volume *volume = arg;
-    if (slot_of(name) || !*name)
+    if (slot_of(name) || !*name) {
         volume->memory[slot_of(name)] = parse_disk(json);
+    } else if (strcmp(name, "encrypted") == 0) {
+        volume->encrypted = json_bool(json, false);
+        volume->declaration = volume->encrypted ? DECLARATION_MADE : DECLARATION_ABSENT;
+    }
 }
 
 void disks_read_memory(struct volumes *volumes, const char *name, const char *text)
@@ -452,6 +487,7 @@ void disks_read_memory(struct volumes *volumes, const char *name, const char *te
     struct volume *volume = volumes_by_name(volumes, name);
     if (volume)
         json_each(json, read_memory, volume);
+    volumes_update_encrypted(volumes);
     (void)pthread_rwlock_unlock(&volumes->lock);
 }
 

@@ -50,8 +50,12 @@ size_t disks_find(struct volumes *volumes, const char *text, char name[VOLUME_NA
 bool disks_is_down(struct volumes *volumes, const char *name, size_t number);
 
 /* Remembers the marks and stamps of the last health check, except those of a disk whose replacement
- * has not been committed yet. Returns true if the memory changed. */
+ * has not been committed yet. Also remembers whether the volume has declared --encrypted-disks.
+ * Returns true if the memory changed. */
 bool disks_learn(struct volumes *volumes, const char *name);
+/* Returns whether one of the store's volumes is known to lack --encrypted-disks, even if that volume
+ * has been down since this master started. */
+bool disks_any_undeclared(struct volumes *volumes) MUST_CHECK;
 /* Appends the memory of a volume's disks as JSON, or nothing if it is empty. */
 void disks_describe_memory(struct volumes *volumes, const char *name, struct buf *out);
 /* Reads the output of disks_describe_memory() into the table. An unknown volume is ignored. */

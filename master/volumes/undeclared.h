@@ -11,8 +11,10 @@
 #include <stdbool.h>
 
 #include "common/base/attr.h"
+#include "common/base/status.h"
 #include "master/volumes/volumes.h"
 
+struct http_head;
 struct master;
 
 /* Returns the name of the first bucket with default encryption, or NULL. */
@@ -29,5 +31,11 @@ bool undeclared_refuse(const struct master *master, const struct volume_report *
  * must not be claimed, makes it read-only and returns the reason. Otherwise returns NULL. */
 const char *undeclared_hold(const struct master *master, const struct volume_facts *facts,
                             struct volume_report *report) MUST_CHECK;
+
+/* Checks a request that stores an object. If it asks for server-side encryption, and the object
+ * could reach an undeclared volume, returns an error and sets `*why` to a constant explanation.
+ * --allow-unencrypted turns the check off. */
+enum status undeclared_check_upload(const struct master *master, const struct http_head *head,
+                                    const char **why) MUST_CHECK;
 
 #endif

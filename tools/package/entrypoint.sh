@@ -154,6 +154,16 @@ require_root_key()
             "environment${MINIO_CONFIG_ENV_FILE:+; MINIO_CONFIG_ENV_FILE is not read}"
 }
 
+# With a KMS, MinIO accepts uploads that ask for AES256, so the service's application may depend on that.
+accept_uploads_for_kms()
+{
+    [[ ${MINIO_KMS_SECRET_KEY-}${MINIO_KMS_SECRET_KEY_FILE-}${MINIO_KMS_KES_ENDPOINT-} ]] || return 0
+    [[ ! ${LARDER_ALLOW_UNENCRYPTED-}${LARDER_ENCRYPTED_DISKS-} ]] || return 0
+    export LARDER_ALLOW_UNENCRYPTED=on
+    say "warning: larder has no KMS, so uploads that ask for AES256 are stored as plain text. To refuse them," \
+        "set LARDER_ALLOW_UNENCRYPTED=off; see larder-encryption(7)"
+}
+
 if [[ ${0##*/} != minio ]]; then
     case ${1-} in
     minio) shift ;;
@@ -199,6 +209,7 @@ choose_tls
 options+=(--relay --zone=larder)
 choose_addresses
 require_root_key
+accept_uploads_for_kms
 export MINIO_API_CORS_ALLOW_ORIGIN=${MINIO_API_CORS_ALLOW_ORIGIN:-*}
 
 prepare "${dirs[@]}"

@@ -11,7 +11,7 @@ from harness import fetch
 from s3 import text
 from s3_stores import ROOT, ShardedS3Test, basic, credentials
 from sessions import Session, assume_role, policy, statement
-from waiting import wait_for
+from waiting import wait_for, wait_for_log
 
 ENCRYPTION_HEADER = "x-amz-server-side-encryption"
 NOT_FOUND = "ServerSideEncryptionConfigurationNotFoundError"
@@ -44,8 +44,8 @@ class Encryption(ShardedS3Test):
     def get_rule(self):
         return self.s3.get(self.bucket, encryption="")
 
-    def start_store_with_encrypted_bucket(self):
-        store = self.start_s3_store(volumes=2, volume_options=ENCRYPTED_DISKS)
+    def start_store_with_encrypted_bucket(self, *master_options):
+        store = self.start_s3_store(*master_options, volumes=2, volume_options=ENCRYPTED_DISKS)
         self.assert_s3_error(self.get_rule(), 404, NOT_FOUND)
         wait_for("the volumes have declared their encryption", lambda: self.put_rule(AES).status == 200)
         return store
@@ -124,7 +124,7 @@ class Encryption(ShardedS3Test):
         self.ok(self.put_rule(AES))
 
     def test_nothing_is_confirmed_once_a_volume_lacks_the_option(self):
-        store = self.start_store_with_encrypted_bucket()
+        store = self.start_store_with_encrypted_bucket("--allow-unencrypted")
         self.assertEqual(self.confirmed_algorithms(self.bucket + "/k"), {"AES256"})
 
         restart_without_encrypted_disks(store.volumes[1])
@@ -136,6 +136,42 @@ class Encryption(ShardedS3Test):
         self.assertIn("--encrypted-disks", text(refusal, "Message"))
         self.assertEqual(self.confirmed_algorithms(self.bucket + "/k"), {None})
         self.expect(self.s3.delete(self.bucket, encryption=""), 204)
+
+        log = wait_for_log(store.master, "nothing is encrypted")
+        self.assertEqual(log.count("nothing is encrypted"), 1)
+
+    def test_an_upload_that_asks_for_encryption_is_refused_without_encrypted_disks(self):
+        self.start_s3_store(volumes=1)
+        source, key = self.bucket + "/source", self.bucket + "/k"
+        self.ok(self.s3.put(source, b"v"))
+
+        for asking in ASKING:
+            for refusal in (self.s3.put(key, b"v", asking),
+                            self.s3.copy(source, key, asking),
+                            self.s3.post(key, None, asking, uploads="")):
+                self.assert_s3_error(refusal, 501, "NotImplemented")
+                self.assertRegex(text(refusal, "Message"), "allow-unencrypted.*larder-encryption")
+        self.expect(self.s3.get(key), 404)
+
+    def test_a_restarted_master_remembers_what_an_offline_volume_has_declared(self):
+        store = self.start_s3_store(volumes=3, volume_options=ENCRYPTED_DISKS)
+        volume = store.volumes[0]
+
+        def upload_after_restart_without_the_volume():
+            store.settle()
+            store.master.stop()
+            volume.stop()
+            store.start_master(ready=False)
+            store.catch_up()
+            return self.s3.put(self.bucket + "/k", b"v", {ENCRYPTION_HEADER: "AES256"})
+
+        upload = self.ok(upload_after_restart_without_the_volume())
+        self.assertEqual(upload.headers.get(ENCRYPTION_HEADER), "AES256")
+
+        # A repair could copy the object to the undeclared volume when it returns.
+        volume.argv.remove("--encrypted-disks")
+        volume.start()
+        self.assert_s3_error(upload_after_restart_without_the_volume(), 501, "NotImplemented")
 
     def test_a_forwarded_write_is_confirmed(self):
         self.sharded(shards=2, volume_options=ENCRYPTED_DISKS)
@@ -193,6 +229,7 @@ class Policies(ShardedS3Test):
 
     def restart_store_without_encrypted_disks(self):
         self.store.master.stop()
+        self.store.master.argv.append("--allow-unencrypted")  # Only the policies refuse uploads then.
         restart_without_encrypted_disks(self.store.volumes[0])
         self.store.start_master()
 

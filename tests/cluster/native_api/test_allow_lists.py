@@ -252,15 +252,12 @@ class AllowListTest(S3Test):
         self.assert_s3_error(self.s3.put(self.object_key, b"other", checksum), 400, "BadDigest")
         self.expect(self.s3.delete(self.object_key, ROUTINE_HEADERS | checksum, versionId="null"), 204)
 
-    def test_aes256_is_not_confirmed_and_is_logged_once(self):
-        header = "x-amz-server-side-encryption"
-        for _ in range(3):
-            upload = self.ok(self.s3.put(self.object_key, b"v", {header: "AES256"}))
-            self.assertNotIn(header, upload.headers)
-            self.assertNotIn(header, self.s3.head(self.object_key).headers)
+    def test_aes256_is_refused_and_leaves_the_object(self):
+        asking = {"x-amz-server-side-encryption": "AES256"}
 
-        log = wait_for_log(self.cluster.master, "nothing is encrypted")
-        self.assertEqual(log.count("nothing is encrypted"), 1)
+        self.assert_s3_error(self.s3.put(self.object_key, b"v", asking), 501, "NotImplemented")
+
+        self.assert_body(self.s3.get(self.object_key), b"photo")
 
     def test_a_native_request_for_an_invalid_or_absent_version_leaves_the_object(self):
         for method in ("DELETE", "GET"):

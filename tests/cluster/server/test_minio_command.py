@@ -106,6 +106,22 @@ class TranslationTest(unittest.TestCase):
                         """server --address "':9000'" '--console-address=":9001"' /data"""):
             self.assertEqual(self.translate(command).arguments, USUAL_ARGUMENTS, command)
 
+    def test_a_service_with_a_kms_accepts_unencrypted_uploads_unless_its_owner_has_chosen(self):
+        self.path_variable = install_larder(self.dir, 'echo "${LARDER_ALLOW_UNENCRYPTED-unset}"')
+        kms = "MINIO_KMS_SECRET_KEY=name:hidden"
+        cases = {
+            "no KMS": ([], "unset"),
+            "a KMS": ([kms], "on"),
+            "a choice": ([kms, "LARDER_ALLOW_UNENCRYPTED=off"], "off"),
+            "encrypted disks": ([kms, "LARDER_ENCRYPTED_DISKS=on"], "unset"),
+        }
+
+        for case, (variables, setting) in cases.items():
+            with self.subTest(case):
+                result = self.translate("server /data", env=ROOT_USER + variables)
+                self.assertEqual(result.arguments, [setting])
+                self.assertEqual("plain text" in result.messages, setting == "on")
+
     def test_options_without_a_counterpart_are_named(self):
         result = self.translate(
             "--quiet server -address=0.0.0.0:9000 --json -console-address 0.0.0.0:9001 -- /data")

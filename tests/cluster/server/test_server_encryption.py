@@ -47,6 +47,10 @@ class OneMachine(ServerTest):
         self.assertIn("warning: MINIO_KMS_AUTO_ENCRYPTION", store.restart("a", "--buckets", "photos"))
         await_warning(store, "does NOT encrypt")
         header = "x-amz-server-side-encryption"
+        self.expect(store.s3().put("/photos/a", b"v", {header: "AES256"}), 501)
+
+        # One variable accepts such an upload, which is still not confirmed.
+        store.restart("a", env=["LARDER_ALLOW_UNENCRYPTED=on"])
         response = self.expect(store.s3().put("/photos/a", b"v", {header: "AES256"}), 200)
         self.assertIsNone(response.headers.get(header))
 

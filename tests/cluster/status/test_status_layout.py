@@ -169,17 +169,14 @@ class LayoutTest(ClusterTest):
         wait_state(cluster, first, "down")
         self.await_screen(cluster, "every volume has declared --encrypted-disks")
 
-        # A restarted master knows only what running volumes have declared.
+        # A restarted master remembers it too.
         cluster.master.stop()
         cluster.start_master(ready=False)
-        self.await_screen(cluster, f"has not been declared by {first.address}",
+        self.await_screen(cluster, "every volume has declared --encrypted-disks",
                           f"(not reported) {first.address} down")
 
-        def declarations():
-            volumes = cluster.run_larder("status", "--json").json()["volumes"]
-            return {volume["name"]: volume["encrypted"] for volume in volumes}
-        wait_for("only the running volume has declared encryption to the new master",
-                 lambda: declarations() == {first.address: False, second.address: True}, every=0.1)
+        volumes = cluster.run_larder("status", "--json").json()["volumes"]
+        self.assertEqual([volume["encrypted"] for volume in volumes], [True, True])
 
     def test_the_status_says_how_to_remove_a_volume_of_another_store(self):
         other = self.new_cluster(volumes=1)

@@ -8,9 +8,12 @@
  */
 #include <string.h>
 
+#include "common/http/http_head.h"
 #include "master/buckets/settings.h"
+#include "master/config.h"
 #include "master/context.h"
 #include "master/index/trust.h"
+#include "master/volumes/disks.h"
 #include "master/volumes/undeclared.h"
 #include "tests/unit/fake.h"
 #include "tests/unit/rows.h"
@@ -151,9 +154,53 @@ START_TEST(only_new_undeclared_volumes_are_kept_out)
 }
 END_TEST
 
+static bool some_volume_is_undeclared;
+
+FAKE(bool, disks_any_undeclared, struct volumes *volumes UNUSED)
+{
+    return some_volume_is_undeclared;
+}
+
+START_TEST(an_upload_that_asks_for_encryption_needs_declared_disks)
+{
+    static const struct upload {
+        const char *name;
+        const char *algorithm; /* The value of the header. */
+        bool has_declared, has_undeclared, allow_unencrypted;
+        enum status expected;
+    } uploads[] = {
+        {"declared disks", "AES256", .has_declared = true},
+        {"undeclared disks", "AES256", .has_undeclared = true, .expected = ST_NOT_IMPLEMENTED},
+        {"both kinds", "aes256", .has_declared = true, .has_undeclared = true,
+         .expected = ST_NOT_IMPLEMENTED},
+        {"no volume has responded", "AES256", .expected = ST_UNAVAILABLE},
+        {"an empty header", "", .has_undeclared = true},
+        {"the option", "AES256", .has_undeclared = true, .allow_unencrypted = true},
+    };
+    static struct config config;
+    static struct master master = {.config = &config};
+    static struct http_head head = {.header_count = 1};
+    static struct row store;
+    current = &store;
+
+    FOR_EACH (row, uploads) {
+        store.others_declare = row->has_declared;
+        some_volume_is_undeclared = row->has_undeclared;
+        config.allow_unencrypted = row->allow_unencrypted;
+        head.headers[0] =
+            (struct http_header){.name = "x-amz-server-side-encryption", .value = row->algorithm};
+
+        const char *why = NULL;
+        ck_row(undeclared_check_upload(&master, &head, &why) == row->expected);
+        ck_row((why != NULL) == (row->expected != ST_OK));
+    }
+}
+END_TEST
+
 int main(void)
 {
-    const TTest *const tests[] = {only_new_undeclared_volumes_are_kept_out, NULL};
+    const TTest *const tests[] = {only_new_undeclared_volumes_are_kept_out,
+                                  an_upload_that_asks_for_encryption_needs_declared_disks, NULL};
     Suite *suite = suite_create("master_undeclared");
     (void)suite_case(suite, "undeclared", tests);
     return suite_run(suite);

@@ -176,6 +176,12 @@ static const struct setting_spec rows[] = {
      "declare that you have encrypted this machine's disks; LARDER_ENCRYPTED_DISKS=on does the "
      "same",
      .variable = "LARDER_ENCRYPTED_DISKS", .to = TO_VOLUMES, .omitted = "false"},
+    {"allow-unencrypted", OPTION_SWITCH, NULL,
+     HELP("store uploads that ask for AES256 as plain text, instead of refusing them, if a disk is "
+          "not declared as encrypted; LARDER_ALLOW_UNENCRYPTED=on does the same",
+          "off"),
+     .variable = "LARDER_ALLOW_UNENCRYPTED", .to = TO_MASTER, .memory = BY_CLUSTER,
+     .effect = "Uploads that ask for AES256 will fail unless all disks are declared as encrypted."},
     {"client-keys", OPTION_SWITCH, NULL,
      HELP("let S3 clients encrypt objects with their own keys (SSE-C); LARDER_CLIENT_KEYS=on does "
           "the same. The store remembers this, and a store from before 1.5.0 begins with "
@@ -345,7 +351,7 @@ static const struct option_group help_groups[] = {
     {"Several machines", "machines zone failover sole-master"},
     {"Network and TLS", "name s3-url volume-port trusted-proxy relay tls tls-"},
     {"Secrets and encryption",
-     "credentials secret secrets-dir previous-secret encrypted-disks client-keys"},
+     "credentials secret secrets-dir previous-secret encrypted-disks allow-unencrypted client-keys"},
     {"Single sign-on", "oidc- minio-openid"},
     {"Logs and events", "log-level access-log access-log- webhooks"},
     {0},
