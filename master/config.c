@@ -173,7 +173,8 @@ static const struct option_spec specs[] = {
      "pass objects and changes on to other servers, instead of redirecting clients there (default: "
      "off)"},
     {"name", 0, OPTION_LIST, &parsed.names, 0, 0, NULL, "HOST,...",
-     "further host names at which browsers may reach a store without access keys (default: none)"},
+     "further host names of the store; browsers need them if it has no access keys (default: "
+     "none)"},
     {"cors", 0, OPTION_LIST, &parsed.cors, 0, 0, NULL, "ORIGIN,...",
      "origins of the web pages that may use the store; '*' allows all (default: none, except those "
      "in a bucket's CORS rules)"},
@@ -513,6 +514,7 @@ static bool finish_config(struct config *config)
     if (!config->listen || !config->cluster_prefix)
         return usage_error("out of memory");
 
+    (void)gethostname(config->host_name, sizeof config->host_name - 1);
     address_trim_host(config->listen);
     if (config->s3 && !read_s3_address(config))
         return false;
@@ -639,12 +641,9 @@ bool config_adopt(struct config *config, const char *settings)
 
 void config_address(const struct config *config, unsigned port, char *address, size_t size)
 {
-    char name[128] = "localhost";
     const char *host = config->listen;
-    if (address_is_wildcard(host) || strcmp(host, "*") == 0) {
-        (void)gethostname(name, sizeof name - 1);
-        host = name;
-    }
+    if (address_is_wildcard(host) || strcmp(host, "*") == 0)
+        host = *config->host_name ? config->host_name : "localhost";
 
     if (config->advertise)
         (void)snprintf(address, size, "%s", config->advertise);

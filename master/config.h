@@ -68,7 +68,8 @@ struct config {
     bool relay;
     bool founding; /* The store is new and lacks its other machines, so it refuses writes. */
     struct option_list cors;
-    struct option_list names; /* Further host names under which browsers may use an open store. */
+    struct option_list names;          /* Further host names at which clients reach the store. */
+    char host_name[ADDRESS_HOST_SIZE]; /* This machine's host name, or "". */
     struct option_list trusted_proxies;
     struct oidc_options oidc;
     char *credentials;         /* The path of the credentials file, or NULL. */
@@ -91,7 +92,7 @@ struct config {
 
     bool protected_volumes; /* --credentials needs no --secret, even on the network. */
     bool allow_unencrypted; /* An upload may ask for AES256 even if a disk is not encrypted. */
-    bool client_keys; /* New objects may be encrypted with a client's key. */
+    bool client_keys;       /* New objects may be encrypted with a client's key. */
 };
 
 /* Parses the command line, and prints any error to standard error. Sets *rest to the index of the

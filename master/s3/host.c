@@ -8,6 +8,7 @@
 #include <stdio.h>
 #include <string.h>
 #include <strings.h>
+#include <sys/param.h>
 
 #include "common/http/server/allow_list.h"
 #include "master/config.h"
@@ -19,6 +20,20 @@ static size_t name_length(const char *host)
 {
     size_t len = host ? strcspn(host, ":") : 0;
     return len && host[len - 1] == '.' ? len - 1 : len;
+}
+
+/* Sets `bucket` to "/PREFIX/", where PREFIX is the first `len` bytes of `host` in lower case. */
+static void name_bucket(struct key *bucket, const char *host, size_t len)
+{
+    bucket->len = (size_t)snprintf(bucket->bytes, sizeof bucket->bytes, "/%.*s/", (int)len, host);
+    for (char *c = bucket->bytes; *c; c++)
+        *c = (char)tolower((unsigned char)*c);
+}
+
+static bool may_see_bucket(const struct s3 *s3, const struct key *bucket)
+{
+    return !key_is_admin(bucket->bytes, bucket->len) &&
+           account_may_see(s3->signer.account, bucket->bytes, bucket->len);
 }
 
 void s3_bucket_of_host(const char *domain, const struct http_head *head,
@@ -50,6 +65,53 @@ bool s3_host_may_name_bucket(const struct s3 *s3)
 
     /* An IP address, or a name without a dot, contains no bucket. */
     return host[0] != '[' && memchr(host, '.', len) && strspn(host, "0123456789.") < len;
+}
+
+/* Returns the length of the host name in `url` if the first `len` bytes of `host` are that name or
+ * one of its subdomains, and otherwise 0. `url` needs no scheme, and may be NULL. */
+static size_t matching_length(const char *host, size_t len, const char *url)
+{
+    if (!url)
+        return 0;
+
+    const char *scheme_end = strstr(url, "://");
+    const char *name = scheme_end ? scheme_end + strlen("://") : url;
+    size_t name_len = name_length(name);
+    if (name_len > len || strncasecmp(host + len - name_len, name, name_len) != 0)
+        return 0;
+    return name_len == len || host[len - name_len - 1] == '.' ? name_len : 0;
+}
+
+bool s3_host_has_prefix(const struct config *config, const char *host, struct key *bucket)
+{
+    const char *const names[] = {"localhost",       config->host_name, config->listen,
+                                 config->advertise, config->s3_url,    config->s3_domain};
+    size_t len = name_length(host), longest = 0;
+    if (!len)
+        return false;
+
+    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
+        longest = MAX(longest, matching_length(host, len, names[i]));
+    for (size_t i = 0; i < config->names.count; i++)
+        longest = MAX(longest, matching_length(host, len, config->names.items[i]));
+    if (!longest || longest + 1 >= len)
+        return false;
+
+    size_t prefix_len = len - longest - 1;
+    if (prefix_len > KEY_BUCKET_MAX || memchr(host, '/', prefix_len))
+        return false;
+
+    name_bucket(bucket, host, prefix_len);
+    return true;
+}
+
+/* Only the master that the client has connected to knows the names at which it is reached. */
+bool s3_host_may_contradict_path(const struct s3 *s3, struct key *bucket)
+{
+    if (s3->hops || s3->probe || !s3_host_may_name_bucket(s3))
+        return false;
+    return s3_host_has_prefix(s3->worker->master->config, s3_header(s3, "Host"), bucket) &&
+           may_see_bucket(s3, bucket);
 }
 
 /* Returns whether the x-id parameter names an operation on an object. The JavaScript and Go SDKs
@@ -103,15 +165,12 @@ bool s3_bucket_suspected_in_host(const struct s3 *s3, struct key *bucket)
     if (!s3_host_may_name_bucket(s3) || http_head_has_body(s3->head) || !strchr(s3->key.bytes, '.'))
         return false;
 
-    int len = (int)strcspn(host, ".");
+    size_t len = strcspn(host, ".");
     if (!len || len > KEY_BUCKET_MAX)
         return false;
 
-    bucket->len = (size_t)snprintf(bucket->bytes, sizeof bucket->bytes, "/%.*s/", len, host);
-    for (char *c = bucket->bytes; *c; c++)
-        *c = (char)tolower((unsigned char)*c);
-    return !key_is_admin(bucket->bytes, bucket->len) &&
-           account_may_see(s3->signer.account, bucket->bytes, bucket->len);
+    name_bucket(bucket, host, len);
+    return may_see_bucket(s3, bucket);
 }
 
 bool s3_is_misaddressed(const struct s3 *s3)

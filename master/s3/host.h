@@ -10,6 +10,7 @@
 #include "common/format/objects/key.h"
 #include "common/http/http_head.h"
 
+struct config;
 struct s3;
 
 #define S3_HOST_ADVICE                                                                             \
@@ -23,6 +24,16 @@ void s3_bucket_of_host(const char *domain, const struct http_head *head,
 
 /* Returns whether the request was read as path style although its host could contain a bucket. */
 bool s3_host_may_name_bucket(const struct s3 *s3) MUST_CHECK;
+
+/* Returns whether `host` is PREFIX.NAME[.][:PORT], where NAME is "localhost" or one of the store's
+ * names, and `host` is not itself such a name. If so, sets `bucket` to "/PREFIX/" in lower case,
+ * for the longest NAME. `host` may be NULL. */
+bool s3_host_has_prefix(const struct config *config, const char *host,
+                        struct key *bucket) MUST_CHECK;
+/* Returns whether the request was read as path style, but must be refused if `bucket` exists,
+ * because its host name then names that bucket. A bucket that the sender may not see is not
+ * revealed. */
+bool s3_host_may_contradict_path(const struct s3 *s3, struct key *bucket) MUST_CHECK;
 
 /* Returns whether the request was evidently meant for an object although its path names only a
  * bucket. This happens if the real bucket is in a host name that --s3-domain does not cover. */

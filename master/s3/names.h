@@ -35,8 +35,8 @@ void names_part(struct key *to, const struct key *upload, unsigned number);
 bool names_new_id(uint64_t now_ms, char id[UPLOAD_ID + 1]) MUST_CHECK;
 /* Replaces the end of a new upload ID with a mark and a checksum of the object's key. */
 void names_bind_id(char id[UPLOAD_ID + 1], const struct key *key);
-/* Returns whether a valid upload ID is bound to another key. Unlike a lookup, this tells a wrong key
- * from an upload that has ended. It misses one wrong key in 65,536. */
+/* Returns whether a valid upload ID is bound to another key. Unlike a lookup, this tells a wrong
+ * key from an upload that has ended. It misses one wrong key in 65,536. */
 bool names_id_is_of_other_key(const char *id, const struct key *key) MUST_CHECK;
 /* Returns the upload's start time, in milliseconds since 1970. */
 uint64_t names_time(const char *id);

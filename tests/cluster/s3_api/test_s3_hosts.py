@@ -35,6 +35,23 @@ class HostTest(S3Test):
         self.assertEqual(texts(web.get("/"), "Buckets/Bucket/Name"), [self.bucket[1:]])
         self.ok(web.put(self.bucket + "/path-style", b"v", x_id="PutObject"))
 
+    def test_a_bucket_before_a_name_of_the_store_is_not_ignored(self):
+        cluster = self.start_s3_store("--name", "store.test,files.store.test", volumes=1)
+        for bucket in "/photos", "/uploads", "/files":
+            self.ok(self.s3.put(bucket))
+
+        # The client means the object "uploads/cat.jpg" in the bucket "photos".
+        for host in "photos.localhost:9000", "photos.store.test":
+            photos = endpoint_of(cluster.master, host=host)
+            self.assert_refused_with_advice(photos.put("/uploads/cat.jpg", b"v"))
+            self.assert_refused_with_advice(photos.delete("/uploads/cat.jpg"))
+            self.assert_refused_with_advice(photos.get("/"))
+        self.expect(self.s3.get("/uploads/cat.jpg"), 404)
+
+        # Path style works if the host begins with no bucket, or is itself a name of the store.
+        for host in "minio.localhost", "files.store.test":
+            self.ok(endpoint_of(cluster.master, host=host).put("/uploads/cat.jpg", b"v"))
+
     def test_an_empty_upload_to_an_unconfigured_host_creates_no_bucket(self):
         cluster = self.start_s3_store(volumes=1)
         unknown = endpoint_of(cluster.master, host="web.store.test")

@@ -98,10 +98,7 @@ void programs_master(const struct machine *machine, struct child *child)
         child_add(child, "--founding");
     access_keys_add_options(machine, child);
     provisions_add_options(machine, child);
-
-    /* Only an open store checks host names, so no other master has to restart for a new name. */
-    if (!machine->members->secured)
-        add_text(child, "name", setting_shared_value(machine, SHARED_NAME));
+    add_text(child, "name", setting_shared_value(machine, SHARED_NAME));
 
     add_settings(machine, TO_MASTER, machine->port, child);
     add_text(child, "config", machine->options->master_config);

@@ -350,8 +350,8 @@ static const struct option_group help_groups[] = {
     {"Disks", "replace without forget allow-loss rebalance wake-hours state-file"},
     {"Several machines", "machines zone failover sole-master"},
     {"Network and TLS", "name s3-url volume-port trusted-proxy relay tls tls-"},
-    {"Secrets and encryption",
-     "credentials secret secrets-dir previous-secret encrypted-disks allow-unencrypted client-keys"},
+    {"Secrets and encryption", "credentials secret secrets-dir previous-secret encrypted-disks "
+                               "allow-unencrypted client-keys"},
     {"Single sign-on", "oidc- minio-openid"},
     {"Logs and events", "log-level access-log access-log- webhooks"},
     {0},
