@@ -144,7 +144,7 @@ class ConfiguredHeaders(LockTest):
         for name, content in ("%2Fa+b", b"space"), ("%2Fa%2Bb", b"plus"), ("/a+b", b"plus"):
             with self.subTest(name):
                 self.ok(self.s3.put(self.object_key, None, {"x-amz-copy-source": self.bucket[1:] + name}))
-                self.assert_body(self.s3.get(self.object_key), content)
+                self.assertEqual(self.ok(self.s3.get(self.object_key)).body, content)
 
     def test_an_object_has_no_annotations(self):
         version = self.put()

@@ -166,7 +166,7 @@ class ConfigTest(ServerTest):
 
         # `larder server` sets these options itself.
         managed = (r"db|volumes|subvolumes|socket-dir|cluster.*|join|credentials-role|unready-file|founding"
-                   r"|master|base|weight|minio-auto-encryption")
+                   r"|master|base|weight|minio-auto-encryption|protected-volumes")
 
         for part in ("master", "volume"):
             program = f"{BIN}/larder-{part}"

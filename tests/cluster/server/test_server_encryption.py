@@ -50,7 +50,8 @@ class OneMachine(ServerTest):
         self.expect(store.s3().put("/photos/a", b"v", {header: "AES256"}), 501)
 
         # One variable accepts such an upload, which is still not confirmed.
-        store.restart("a", env=["LARDER_ALLOW_UNENCRYPTED=on"])
+        store.stop()
+        store.start("a", env=["LARDER_ALLOW_UNENCRYPTED=on"])
         response = self.expect(store.s3().put("/photos/a", b"v", {header: "AES256"}), 200)
         self.assertIsNone(response.headers.get(header))
 
