@@ -59,7 +59,8 @@ class Visitor:
 
     def submit(self, form_id, **fields):
         """Submits a form of the current page, and returns the text of the page at which that ends."""
-        form = re.search(rf'<form id="?{form_id}[" ][^>]*?action="?([^" >]+)(.*?)</form>', self.page, re.S)
+        pattern = rf'<form[^>]* id="?{form_id}[" ][^>]*?action="?([^" >]+)(.*?)</form>'
+        form = re.search(pattern, self.page, re.S)
         assert form, f"{self.url} has no form '{form_id}':\n{self.page}"
         hidden = dict(re.findall(r"type=hidden name=([\w-]+) value='?([^' >]*)", form[2]))
         return self._follow(urllib.request.Request(

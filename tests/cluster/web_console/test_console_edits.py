@@ -173,7 +173,7 @@ class EditTest(ClusterTest):
             with self.subTest(name):
                 response = self.expect(self.user.post("/create-bucket", name=name), 400)
                 self.assertIn("lower-case", text_of(response))
-                self.assertIn(b"<form id=create", response.body)
+                self.assertRegex(response.body, b"<form[^>]* id=create")
 
     def test_a_bucket_is_created_listed_and_deleted(self):
         # Spaces around a name are dropped, and an existing name is refused.

@@ -116,6 +116,22 @@ static void add_date(struct buf *out, uint64_t ms)
     buf_adds(out, "</time>");
 }
 
+/* Appends literal markup, and adds autocomplete=off to each form in it. After Back or a reload, a
+ * browser would otherwise restore ticks and choices by their position. If the list has changed
+ * meanwhile, they would land on other objects or policies. */
+static void add_markup(struct buf *out, const char *markup, size_t len)
+{
+    static const char tag[] = "<form";
+    const char *end = markup + len;
+
+    for (const char *form; (form = memmem(markup, (size_t)(end - markup), tag, strlen(tag)));) {
+        buf_add(out, markup, (size_t)(form - markup));
+        buf_adds(out, "<form autocomplete=off");
+        markup = form + strlen(tag);
+    }
+    buf_add(out, markup, (size_t)(end - markup));
+}
+
 void html(struct buf *out, const char *markup, ...)
 {
     va_list args;
@@ -124,7 +140,7 @@ void html(struct buf *out, const char *markup, ...)
 
     va_start(args, markup);
     for (const char *mark; (mark = strchr(markup, '$')); markup = mark + 2) {
-        buf_add(out, markup, (size_t)(mark - markup));
+        add_markup(out, markup, (size_t)(mark - markup));
 
         if (strchr("tljsu", mark[1]))
             text = va_arg(args, const char *);
@@ -165,5 +181,5 @@ void html(struct buf *out, const char *markup, ...)
     }
 
     va_end(args);
-    buf_adds(out, markup);
+    add_markup(out, markup, strlen(markup));
 }

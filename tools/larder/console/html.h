@@ -21,6 +21,9 @@ struct buf;
  *   $d  a uint64_t Unix time in milliseconds, shown in local time with its zone
  *
  * $p takes no argument. It appends a plural "s" unless the previous number was 1.
+ *
+ * Every <form> gets autocomplete=off, so that the browser restores no ticks or choices in it. A
+ * control that belongs to no form needs that attribute itself.
  */
 void html(struct buf *out, const char *markup, ...);
 

@@ -50,7 +50,8 @@ bool selection_next(struct selection *selection, struct selected *row)
 void selection_begin_table(struct buf *out, bool selectable)
 {
     html(out, selectable ? "<table class=selectable><thead><tr><th>"
-                           "<input type=checkbox id=select-all aria-label='Select all'>"
+                           "<input type=checkbox id=select-all autocomplete=off "
+                           "aria-label='Select all'>"
                          : "<table><thead><tr><th>");
 }
 
