@@ -362,6 +362,7 @@ class DailyWorkTest(BrowserCase):
         # between the console and the master delays one response, and then drops it.
         relay = self.enterContext(LossyRelay(self.cluster.master.port))
         with Console(self.cluster, "-m", relay.url, *SECRET) as console:
+            self.browser.do("url", url=console.printed_url)
             query = urllib.parse.urlencode({"prefix": f"/rounds/{ODD}/"})
             self.browser.do("url", url=f"{console.url}/restore-folder?{query}")
             # This uses up the three seconds of the first round, which therefore restores one object.

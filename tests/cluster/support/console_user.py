@@ -20,6 +20,8 @@ class User:
             self.sign_in = self.post("/sign-in", **{"access-key": access_key, "secret-key": secret_key})
             if "set-cookie" in self.sign_in.headers:
                 self.cookie = {"Cookie": self.sign_in.headers["set-cookie"].split(";")[0]}
+        else:
+            self.cookie = getattr(console, "cookie", {})
         found = re.search(rb"name=token value=(\w+)", self.get("/keys").body)
         self.token = found[1].decode() if found else ""
 

@@ -12,6 +12,7 @@
 #include <string.h>
 #include <unistd.h>
 
+#include "common/access/secret.h"
 #include "common/base/files/file_watch.h"
 #include "common/base/log.h"
 #include "common/base/notify.h"
@@ -22,6 +23,7 @@
 #include "tools/larder/console/routes.h"
 #include "tools/larder/console/visit.h"
 #include "tools/larder/server/network/network.h"
+#include "tools/larder/terminal/access_key.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/interrupt.h"
@@ -125,6 +127,26 @@ static int run_server(struct web *web, struct console_options *options)
     return EXIT_OK;
 }
 
+/* Prints the console's URL, and opens it if a person is watching. Returns false if the output has
+ * failed. */
+static bool announce(const struct console *console, const struct console_options *options,
+                     char *url)
+{
+    bool has_token = *console->url_token;
+    say("%s%s%s\n", url, has_token ? "?token=" : "", console->url_token);
+    bool printed = output_flush();
+    if (!isatty(STDOUT_FILENO))
+        return printed;
+
+    /* A token must not get onto a browser's command line, which every local user can read. */
+    output_note("The console is at this address until you press Ctrl-C.");
+    if (has_token)
+        output_note("Paste it into your browser. Its token grants your permissions.");
+    else if (options->open && (is_set("DISPLAY") || is_set("WAYLAND_DISPLAY")))
+        open_browser(url);
+    return printed;
+}
+
 /* Starts to listen, prints the console's URL, and serves requests. Returns the exit status. */
 static int serve(struct console *console, struct console_options *options, const char *listen)
 {
@@ -154,16 +176,9 @@ static int serve(struct console *console, struct console_options *options, const
 
     console->port = web_port(web);
     format_url(url, &settings, console->port);
-    say("%s\n", url);
-    bool printed = output_flush();
-    if (isatty(STDOUT_FILENO)) {
-        output_note("The console is at this address until you press Ctrl-C.");
-        if (options->open && (is_set("DISPLAY") || is_set("WAYLAND_DISPLAY")))
-            open_browser(url);
-    }
 
     int result = EXIT_FAILED;
-    if (printed)
+    if (announce(console, options, url))
         result = run_server(web, options);
     web_free(web);
     return result;
@@ -192,6 +207,10 @@ static const char *find_conflict(const struct console_options *options, const ch
 static bool create_state(struct console *console, bool has_login)
 {
     if (!login_random_token(console->token) || !login_random_token(console->flow_key))
+        return false;
+
+    bool lends_credentials = !has_login && (access_key_is_set() || secret_is_set());
+    if (lends_credentials && !login_random_token(console->url_token))
         return false;
 
     console->uploads = uploads_new(UPLOAD_PAUSE_MS);
@@ -274,15 +293,16 @@ int console_run(int argc, char **argv)
          "require --tls-cert; use --no-tls if a reverse proxy provides TLS (default: required "
          "beyond loopback)"},
         {"open", 0, OPTION_FLAG, &settings.open, 0, 0, NULL, NULL,
-         "open a browser; --no-open prevents that (default: on in a terminal with a display)"},
+         "open a browser, unless the URL has a token; --no-open prevents that (default: on in a "
+         "terminal with a display)"},
     };
 
     const struct option_program program = {
         "larder console", "[OPTION]...",
         "Serves a web console and prints its URL. It shows the store's health, starts repairs,\n"
         "scrubs and drains, and lets you manage buckets, objects and access keys.\n"
-        "Without --login, every user of this machine can use it with your credentials. The\n"
-        "console therefore uses a cluster secret only if --secret or LARDER_SECRET_FILE names it.\n"
+        "Without --login, it acts with your credentials, and admits only browsers that have the\n"
+        "URL's token. It uses a cluster secret only if --secret or LARDER_SECRET_FILE names it.\n"
         "Exit status: 0 if interrupted, 1 if it cannot listen, 2 for a usage error.\n\n"
         "Examples:\n"
         "  # On your own computer, open the console for yourself.\n"

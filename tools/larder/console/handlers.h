@@ -159,6 +159,10 @@ void sign_in(struct visit *visit);
 /* Handles POST /sign-out. */
 void sign_out(struct visit *visit);
 
+/* Returns whether the browser has the cookie of a console whose URL has a token. Otherwise it
+ * responds itself: with that cookie if the request is for that URL, or else with a refusal. */
+bool sign_in_check_url_token(struct visit *visit) MUST_CHECK;
+
 /* Sets visit->login from the request's cookie. If the user has not signed in, it renders the
  * sign-in page and returns false. */
 bool sign_in_find(struct visit *visit) MUST_CHECK;

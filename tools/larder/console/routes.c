@@ -2,6 +2,7 @@
  * This file handles the console's HTTP requests:
  *
  *   GET  /                      shows the overview
+ *   GET  /?token=               admits a browser to a console that has credentials (sign_in.c)
  *   GET  /keys?prefix=&start=   shows one page of a folder, or of a search (folder_list.h)
  *   POST /repair, /scrub, ...   performs an action and redirects to the overview
  *   POST /sign-in, /sign-out    begin and end a login (sign_in.c)
@@ -240,6 +241,9 @@ static void admit(struct visit *visit)
 {
     const struct buf *path = &visit->request->path;
     bool login = visit->console->logins != NULL;
+
+    if (*visit->console->url_token && !sign_in_check_url_token(visit))
+        return;
 
     if (login && is_route(visit, HTTP_POST, "/sign-in")) {
         sign_in(visit);

@@ -1,7 +1,8 @@
 /*
  * This file signs the users of `larder console --login` in and out, and maps their cookies to
  * logins. Only the master can check an access key, so it is asked at the sign-in and again for
- * every later request.
+ * every later request. A console that acts with its own credentials has no logins, and instead
+ * admits only the browsers that have opened the URL with its token.
  *
  * Browsers share cookies among all ports of a host, and the store serves its users' pages on other
  * ports. Their scripts cannot read the cookie, and web.c refuses their requests. They can, however,
@@ -39,6 +40,30 @@ const char *sign_in_cookie(const struct visit *visit, const char *prefix)
         return NULL;
     found += strlen(name);
     return strcspn(found, ".; ") == SHA256_HEX ? found : NULL;
+}
+
+bool sign_in_check_url_token(struct visit *visit)
+{
+    const char *expected = visit->console->url_token;
+    char token[SHA256_HEX + 1] = "";
+
+    /* Move the token into a cookie, and redirect so that it leaves the address bar. */
+    bool is_readable =
+        visit->request->method == HTTP_GET && visit_parameter(visit, "token", token, sizeof token);
+    if (is_readable && crypto_equal(token, expected, SHA256_HEX)) {
+        set_cookie(visit, expected, LOGIN_SECONDS);
+        visit_redirect(visit, "/");
+        return false;
+    }
+
+    const char *cookie = sign_in_cookie(visit, COOKIE_NAME);
+    if (cookie && crypto_equal(cookie, expected, SHA256_HEX))
+        return true;
+
+    visit_refuse(visit, 401, "The console needs its token",
+                 "This console acts with the credentials of the user who started it. Open the "
+                 "complete address that 'larder console' printed, which changes at every start.");
+    return false;
 }
 
 /* Returns whether `target` has the form /NAME or /NAME?QUERY, which cannot lead to another site. */

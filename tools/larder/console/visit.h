@@ -19,6 +19,9 @@ struct console {
     struct logins *logins;      /* NULL without --login. */
     unsigned port;              /* The port on which the console listens. */
     char token[SHA256_HEX + 1]; /* Without --login, the CSRF token that every change must have. */
+    /* The token in the printed URL, which a browser must present once. It is empty with --login,
+     * and if the console has no credentials to lend. */
+    char url_token[SHA256_HEX + 1];
     /* The numbers of requests in progress, for the kinds that can occupy a thread for long. */
     atomic_uint downloads, watches, scans, sign_ins, sign_ons, offer_queries;
     /* These members belong to sign_on.c. */
