@@ -60,8 +60,8 @@ def line_with(text, notes):
 
 # --- The templates ---
 
-# With these values the chart generates no random secret, so it renders the same text every time.
-EXISTING_SECRETS = "existingSecret=a,tls.existingSecret=b"
+# Without a cluster, the chart renders only if it need not generate a Secret.
+EXISTING_SECRETS = "existingSecret=a,tls.existingSecret=b,serviceMonitor.existingSecret=c"
 MANY_FEATURES = ",".join([
     "pods=5",
     "ingress.enabled=true,ingress.host=s3.example,ingress.tlsSecret=public,ingress.className=nginx",
@@ -97,7 +97,8 @@ OIDC_DETAILS = ",".join([
 
 
 def helm_template(values, *options, exit_status=0):
-    return run_command("helm", "template", "shop", CHART, "--set", values, *options, exit_status=exit_status)
+    return run_command("helm", "template", "shop", CHART, "--set", EXISTING_SECRETS, "--set", values,
+                       *options, exit_status=exit_status)
 
 
 def render(values, *options):
@@ -112,7 +113,8 @@ def expect_refusal(values, *, message):
 def lint_and_dry_run(values):
     """Returns kubectl's list of the resources that the API server would create."""
     run_command("helm", "lint", "--strict", CHART, "--set", values)
-    manifests = render(values)
+    manifests = run_command("helm", "template", "shop", CHART, "--set", values, "--dry-run=server",
+                            "--no-hooks").stdout
     return run_command("kubectl", "create", "--dry-run=server", "-f", "-", data=manifests).stdout
 
 
@@ -154,7 +156,7 @@ def the_manifests_have_only_what_the_values_ask_for():
         assert extra in rendered, rendered
     assert "--erasure" not in rendered
 
-    assert "kind: Secret" not in render(EXISTING_SECRETS)
+    assert "kind: Secret" not in rendered
     # kubectl would apply the rollback hook as an ordinary pod.
     assert "helm.sh/hook" not in render("pods=3")
     assert "ValidatingAdmissionPolicy" not in render("pods=3")
@@ -180,11 +182,11 @@ def invalid_values_are_refused():
 
 
 def oidc_values_have_no_effect_without_an_issuer():
-    without_oidc = render(f"{EXISTING_SECRETS},oidc=null")
+    without_oidc = render("oidc=null")
     assert "StatefulSet" in without_oidc, without_oidc
     assert "oidc" not in without_oidc, without_oidc
 
-    assert render(f"{EXISTING_SECRETS},{OIDC_DETAILS}") == without_oidc
+    assert render(OIDC_DETAILS) == without_oidc
 
 
 def oidc_values_become_options_and_files():

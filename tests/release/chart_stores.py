@@ -40,7 +40,8 @@ class Store:
         self.name = name
         repository, tag = image.rsplit(":", 1)
         self.tag = tag
-        self.values = [f"image.repository={repository}", f"image.tag={tag}", f"buckets={{{BUCKET},other}}"]
+        self.values = [f"image.repository={repository}", f"image.tag={tag}", f"buckets={{{BUCKET},other}}",
+                       "antiAffinity=preferred"]  # The cluster has only one node.
         self.host = f"larder.{name}.svc.cluster.local"
         self.secret_name = "larder"
         self.ca = None

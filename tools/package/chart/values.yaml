@@ -90,15 +90,16 @@ ingress:
   annotations: {}
 
 # For the Prometheus operator. The notes of the release show how to add its access key.
-# Leave it off with `helm template` or Argo CD, where every rendering would change the password in the Secret
-# larder-metrics. Write your own ServiceMonitor and Secret instead, with one such rendering as a model.
 serviceMonitor:
   enabled: false
+  # A Secret with the keys user, which is "prometheus", and password. Without one, the chart generates it.
+  existingSecret: ""
   interval: 15s
   labels: {}
 
 # With "required", two pods never share a node. With "preferred", they do if there is no other way.
-antiAffinity: preferred
+# With "", a new store gets "required", and an existing store keeps its choice.
+antiAffinity: ""
 nodeSelector: {}
 tolerations: []
 priorityClassName: ""

@@ -26,6 +26,50 @@ helm.sh/chart: {{ print .Chart.Name "-" .Chart.Version | replace "+" "_" }}
 {{ .Values.tls.existingSecret | default (print (include "larder.name" .) "-tls") }}
 {{- end }}
 
+{{- define "larder.metricsSecret" -}}
+{{ .Values.serviceMonitor.existingSecret | default (print (include "larder.name" .) "-metrics") }}
+{{- end }}
+
+{{/*
+Is empty unless Helm can read the cluster, which it cannot under `helm template` or Argo CD. A cluster returns
+a list even if it has no claims.
+*/}}
+{{- define "larder.hasCluster" -}}
+{{ if lookup "v1" "PersistentVolumeClaim" .Release.Namespace "" }}true{{ end }}
+{{- end }}
+
+{{/*
+Fails if a Secret would be generated without a cluster, because every rendering would then replace the Secret.
+`setting` is the value that names the user's own Secret instead.
+*/}}
+{{- define "larder.checkGenerating" -}}
+{{- if not (include "larder.hasCluster" .root) }}
+{{- fail (printf "cannot generate the Secret %s without access to the cluster, as under 'helm template' or Argo CD, because every rendering would replace it. Name your own Secret in %s; see larder-kubernetes(7), 'Secrets and TLS'. To preview 'helm install' or 'helm upgrade', use --dry-run=server" .name .setting) }}
+{{- end }}
+{{- end }}
+
+{{/*
+Is "required" or "preferred". By default, an existing store keeps its choice, because its volumes may be bound
+to a shared node, where "required" would leave a pod unschedulable. After `helm uninstall`, the ConfigMap from
+rollback-check.yaml has that choice. An earlier chart has recorded none there, and its default was "preferred".
+*/}}
+{{- define "larder.antiAffinity" -}}
+{{- $name := include "larder.name" . -}}
+{{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace $name -}}
+{{- $record := lookup "v1" "ConfigMap" .Release.Namespace (print $name "-size") -}}
+{{- $claim := lookup "v1" "PersistentVolumeClaim" .Release.Namespace (print "data-" $name "-0") -}}
+{{- if .Values.antiAffinity -}}
+{{ .Values.antiAffinity }}
+{{- else if $live -}}
+{{- $rules := dig "spec" "template" "spec" "affinity" "podAntiAffinity" dict $live -}}
+{{ hasKey $rules "requiredDuringSchedulingIgnoredDuringExecution" | ternary "required" "preferred" }}
+{{- else if and $record $claim -}}
+{{ dig "data" "antiAffinity" "preferred" $record }}
+{{- else -}}
+required
+{{- end -}}
+{{- end }}
+
 {{/* The name of the Service for clients. */}}
 {{- define "larder.host" -}}
 {{ include "larder.name" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}

@@ -2,9 +2,10 @@
 `helm rollback` renders nothing, but runs the hooks of the revision that it returns to. This hook compares
 that revision's number of pods with the current one.
 
-Under `helm template`, the lookup has no result. That keeps kubectl from applying the hook as an ordinary pod.
+Without a cluster, as under `helm template`, the hook is left out, because kubectl would apply it as an
+ordinary pod.
 */}}
-{{- if lookup "v1" "PersistentVolumeClaim" .Release.Namespace "" }}
+{{- if include "larder.hasCluster" . }}
 {{- $name := include "larder.name" . }}
 apiVersion: v1
 kind: ConfigMap
@@ -13,6 +14,7 @@ metadata:
   {{- include "larder.kept" . | nindent 2 }}
 data:
   pods: {{ .Values.pods | quote }}
+  antiAffinity: {{ include "larder.antiAffinity" . }}
 ---
 # This pod lacks the store's labels, so that neither the Services nor the disruption budget count it.
 apiVersion: v1

@@ -1,4 +1,5 @@
 {{- if not .Values.existingSecret }}
+{{- include "larder.checkGenerating" (dict "root" . "name" (include "larder.secret" .) "setting" "existingSecret") }}
 {{- $old := (lookup "v1" "Secret" .Release.Namespace (include "larder.secret" .)).data | default dict }}
 apiVersion: v1
 kind: Secret

@@ -2,7 +2,9 @@
 {{- if not .Values.tls.enabled }}
 {{- fail "serviceMonitor.enabled needs tls.enabled, because the store accepts Prometheus's password only over TLS" }}
 {{- end }}
-{{- $secret := print (include "larder.name" .) "-metrics" }}
+{{- $secret := include "larder.metricsSecret" . }}
+{{- if not .Values.serviceMonitor.existingSecret }}
+{{- include "larder.checkGenerating" (dict "root" . "name" $secret "setting" "serviceMonitor.existingSecret") }}
 {{- $old := (lookup "v1" "Secret" .Release.Namespace $secret).data | default dict }}
 {{- $password := get $old "password" | b64dec | default (randAlphaNum 40) }}
 apiVersion: v1
@@ -14,6 +16,7 @@ data:
   user: {{ b64enc "prometheus" | quote }}
   password: {{ b64enc $password | quote }}
 ---
+{{- end }}
 apiVersion: monitoring.coreos.com/v1
 kind: ServiceMonitor
 metadata:
@@ -37,8 +40,8 @@ spec:
           secret: {name: {{ include "larder.tlsSecret" $ | quote }}, key: ca.crt}
       {{- if eq $port "api" }}
       basicAuth:
-        username: {name: {{ $secret }}, key: user}
-        password: {name: {{ $secret }}, key: password}
+        username: {name: {{ quote $secret }}, key: user}
+        password: {name: {{ quote $secret }}, key: password}
       {{- end }}
       # The alert rules and the dashboard use these labels.
       relabelings:

@@ -58,7 +58,7 @@ spec:
       affinity:
         podAntiAffinity:
           {{- $term := dict "topologyKey" "kubernetes.io/hostname" "labelSelector" (dict "matchLabels" (include "larder.selector" . | fromYaml)) }}
-          {{- if eq .Values.antiAffinity "required" }}
+          {{- if eq (include "larder.antiAffinity" .) "required" }}
           requiredDuringSchedulingIgnoredDuringExecution: [{{ toJson $term }}]
           {{- else }}
           preferredDuringSchedulingIgnoredDuringExecution: [{weight: 100, podAffinityTerm: {{ toJson $term }}}]
@@ -181,7 +181,7 @@ spec:
         {{- end }}
         {{- if .Values.serviceMonitor.enabled }}
         - name: metrics
-          secret: {secretName: {{ include "larder.name" . }}-metrics, defaultMode: 0440}
+          secret: {secretName: {{ include "larder.metricsSecret" . | quote }}, defaultMode: 0440}
         {{- end }}
         {{- if $oidc.extraIssuers }}
         - {name: cluster-ca, configMap: {name: kube-root-ca.crt}}

@@ -1,5 +1,6 @@
 {{- /* The store's own CA exists only inside the pods, where neither clients nor Prometheus could mount it. */}}
 {{- if and .Values.tls.enabled (not .Values.tls.existingSecret) }}
+{{- include "larder.checkGenerating" (dict "root" . "name" (include "larder.tlsSecret" .) "setting" "tls.existingSecret") }}
 {{- $data := (lookup "v1" "Secret" .Release.Namespace (include "larder.tlsSecret" .)).data }}
 {{- if not $data }}
 {{- $names := list "localhost" (print "*." (include "larder.podDomain" .)) }}
