@@ -3,11 +3,13 @@
 #include <string.h>
 
 #include "common/base/log.h"
+#include "common/base/loop.h"
 #include "master/index/trust.h"
 #include "master/shards/map/shards.h"
 #include "master/volumes/checks/check_state.h"
 #include "master/volumes/disks.h"
 #include "master/volumes/owners/claims.h"
+#include "master/volumes/owners/stale.h"
 
 /* Logs a change that could not be saved. ST_CONFLICT is not logged: it only means that the change
  * no longer applies, and the next check starts from the volume's current state. */
@@ -57,6 +59,17 @@ static enum status decide_left_behind(void *arg, bool known, struct volume_facts
     const struct check *check = arg;
     facts->local.left_behind = check->left_behind;
     return known && !facts->removed ? ST_OK : ST_CONFLICT;
+}
+
+static enum status decide_successor(void *arg, bool known, struct volume_facts *facts)
+{
+    const struct check *check = arg;
+    if (!known || facts->removed || strcmp(facts->id, check->id) == 0)
+        return ST_CONFLICT;
+
+    memcpy(facts->id, check->id, sizeof facts->id);
+    facts->replaced_ms = loop_wall_ms(); /* None of the old disk's replicas can be assumed. */
+    return ST_OK;
 }
 
 static enum status decide_unverified(void *arg UNUSED, bool known, struct volume_facts *facts)
@@ -181,6 +194,42 @@ static void save_unverified(struct check *check, const char *name, const struct 
         submit_change(check, name, decide_unverified);
 }
 
+/* Returns true if the server's disk has taken the volume's place since this index was saved. The
+ * store has then claimed the disk under the volume's name, and has made changes that the index
+ * lacks. A disk that was replaced before the index was saved has seen no such changes. */
+static bool is_successor(struct master *master, const char *name, const struct volume_facts *facts,
+                         const struct volume_report *report)
+{
+    char store[IDENTITY_SIZE + 1], other[VOLUME_NAME_MAX + 1];
+    bool has_other_identity = facts->id[0] && report->id[0] && strcmp(facts->id, report->id) != 0;
+    if (!has_other_identity || !report->owners || !report->subvolume_count ||
+        volumes_with_id(master->volumes, report->id, other))
+        return false;
+
+    const struct owner *owner = &report->owners->owner;
+    index_store(master->index, store);
+    return strcmp(owner->store, store) == 0 && strcmp(owner->location, name) == 0 &&
+           stale_has_unknown_changes(master, report);
+}
+
+/* Repeats, in a restored index, the replacement of a disk that happened after the backup. */
+static void save_successor(struct check *check, const char *name, const struct volume_facts *facts,
+                           const struct volume_report *report)
+{
+    struct master *master = check_master(check);
+    if (check->saving || facts->removed || !trust_needs_reconciling(master) ||
+        !master_may_write(master) || index_health(master->index))
+        return;
+    if (shards_active(master->shards) && !shards_keep_volumes(master->shards))
+        return;
+    if (!is_successor(master, name, facts, report))
+        return;
+
+    log_event(LOG_INFO, "health", "volume=%s event=replaced-since-backup", name);
+    memcpy(check->id, report->id, sizeof check->id);
+    submit_change(check, name, decide_successor);
+}
+
 /* Saves whatever the check has changed. `ours` is true if the volume belongs to this store. One
  * change is saved at a time, and later checks save the others. */
 void check_save_facts(struct check *check, const struct volume_report *report, bool ours)
@@ -195,6 +244,7 @@ void check_save_facts(struct check *check, const struct volume_report *report, b
         save_identity(check, name, report->id);
         save_zoning(check, name, &facts, report);
     }
+    save_successor(check, name, &facts, report);
     save_unverified(check, name, &facts, report);
     save_left_behind(check, name, &facts, report, ours);
     save_disks(check, name, &facts);

@@ -85,6 +85,46 @@ class NewIndex(ServerTest):
         self.assert_recovered()
         self.assertEqual(len(self.old_indexes()), 1)
 
+    def replace_disk_b(self):
+        """Keeps the old disk as "old", and leaves the store running with a new one."""
+        (self.store / "b").rename(self.store / "old")
+        (self.store / "b").mkdir()
+        self.store.start("a", "--replace", "b")
+        self.store.run_larder("repair", "--wait")
+        self.store.settle()
+
+    def test_a_restore_accepts_a_disk_that_was_replaced_after_the_backup(self):
+        self.replace_disk_b()
+        self.stored |= self.fill(self.store, objects(2, "/newest/"))
+        self.store.stop()
+
+        self.store.run_larder("restore", "--yes", self.backup)
+        self.store.start("a", "b")
+        self.store.run_larder("verify", "--repair")
+
+        self.store.settle()
+        self.assert_recovered()
+        self.assertEqual([volume["state"] for volume in self.store.volumes()], ["up", "up"])
+        self.store.run_larder("verify", "--deep")
+
+    def test_a_restore_keeps_out_a_volume_that_was_replaced_before_the_backup(self):
+        self.replace_disk_b()
+        self.store.run_larder("rm", "/photos/1")  # The old volume still has this object.
+        self.store.settle()
+        later_backup = self.store.root / "later.backup"
+        self.store.run_larder("backup", later_backup)
+        self.store.stop()
+
+        self.store.run_larder("restore", "--yes", later_backup)
+        shutil.rmtree(self.store / "b/volume")
+        (self.store / "old/volume").rename(self.store / "b/volume")
+        self.store.launch("a", "b")
+        self.store.until("the old volume is refused", lambda: "to=foreign" in self.store.output())
+        self.store.await_banner()
+
+        self.assertIn("a different volume", self.store.run_larder("verify", "--repair", exit_status=2).stderr)
+        self.assertEqual([volume["state"] for volume in self.store.volumes()], ["up", "foreign"])
+
     def test_a_bad_backup_changes_nothing(self):
         truncated = self.backup.read_bytes()[:-10]
         self.assert_changes_nothing("restore", "--yes", "-", says="is incomplete", data=truncated,
