@@ -53,7 +53,7 @@ static const struct option_spec specs[] = {
      "address at which masters and clients reach this volume server (default: the listen address)"},
     {"zone", 0, OPTION_TEXT, &parsed.zone, 0, 0, NULL, "NAME",
      "name for volumes that can fail together, such as a host or a rack (default: the zone that "
-     "the master remembers, otherwise none)"},
+     "the master remembers, otherwise the host in its address)"},
     {"weight", 0, OPTION_TEXT, &parsed.weight, 0, 0, NULL, "WEIGHT",
      "this volume's share of the data, as a number or a size such as 4T (default: the weight that "
      "the master remembers, otherwise 1)"},

@@ -49,6 +49,21 @@ static void wire_device(struct wire *wire, uint64_t *device)
     *device = strtoull(text, NULL, 16);
 }
 
+/* The reader ignores any drives beyond DRIVES_MAX. */
+static void wire_drives(struct wire *wire, struct drives *drives)
+{
+    size_t count = drives->count;
+    if (wire->out && !count)
+        return;
+
+    uint64_t *ids = wire_open_list(wire, "drives", drives->ids, &count, sizeof *ids);
+    for (size_t i = 0; i < count; i++) {
+        wire_uint(wire, NULL, &ids[i]);
+        drives_add(drives, ids[i]);
+    }
+    wire_close(wire);
+}
+
 static void wire_disk_owner(struct wire *wire, struct disk_health *disk)
 {
     bool has_stamps = disk->stamps.first != 0;
@@ -65,6 +80,7 @@ static void wire_disk_owner(struct wire *wire, struct disk_health *disk)
 
     wire_text(wire, "id", &disk->id);
     wire_device(wire, &disk->device);
+    wire_drives(wire, &disk->drives);
     wire_uint_or(wire, "used", &disk->used,
                  disk->total > disk->free ? disk->total - disk->free : 0);
     wire_uint_or(wire, "usable", &disk->usable, disk->state == SUBVOLUME_FULL ? 0 : disk->free);

@@ -15,6 +15,7 @@
 
 #include "common/base/attr.h"
 #include "common/base/status.h"
+#include "common/format/placement/drives.h"
 #include "common/format/placement/zoning.h"
 #include "common/protocol/reports/scrub_report.h"
 #include "common/protocol/wire.h"
@@ -52,6 +53,7 @@ struct disk_health {
     const char *id; /* The disk's identity, or "" if it has none yet. */
     /* This is equal for the disks on one file system of a machine, until the next boot. */
     uint64_t device;
+    struct drives drives; /* Likewise, an ID is equal for the disks on one drive. */
     /* The bytes in use, and the free bytes without the reserve. If they were not sent, the reader
      * derives them from `free` and `total`. */
     uint64_t used, usable;

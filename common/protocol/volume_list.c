@@ -120,6 +120,8 @@ static void wire_volume(struct wire *wire, struct listed_volume *volume)
 
     wire_uint(wire, "added", &volume->added_ms);
     wire_zoning(wire, &volume->zoning);
+    if (!wire->out || volume->default_zone)
+        wire_text_if_any(wire, "default_zone", &volume->default_zone);
     wire_text(wire, "host", &volume->host);
     wire_text(wire, "dir", &volume->dir);
     wire_usage(wire, &volume->now);
@@ -135,6 +137,12 @@ static void wire_volume(struct wire *wire, struct listed_volume *volume)
         wire_bool(wire, "unswept", &volume->unswept);
     wire_text(wire, "why", &volume->why);
     wire_close(wire);
+}
+
+const char *listed_volume_zone(const struct listed_volume *volume)
+{
+    bool has_default = volume->default_zone && *volume->default_zone;
+    return has_default ? volume->default_zone : volume->zoning.zone;
 }
 
 static void wire_volumes(struct wire *wire, struct volume_list *list)

@@ -49,8 +49,9 @@ struct listed_volume {
     size_t disk_count;
     uint64_t added_ms; /* The Unix time at which it was added. */
     struct zoning zoning;
-    const char *host, *dir; /* Both are "" until it has responded to this master. */
-    bool encrypted;         /* It has declared --encrypted-disks. */
+    const char *default_zone; /* The zone that it has because of its host (host_zones.h), or "". */
+    const char *host, *dir;   /* Both are "" until it has responded to this master. */
+    bool encrypted;           /* It has declared --encrypted-disks. */
     /* Masters before 1.3.0 report neither `check_age_ms` nor `unswept`. */
     bool has_check_age, has_unswept;
     uint64_t
@@ -62,6 +63,9 @@ struct listed_volume {
     bool unswept;    /* A disk was replaced, and not all keys on that disk are flagged yet. */
     const char *why; /* Its problem, for operators, or "". */
 };
+
+/* Returns the zone by which the volume's replicas are placed, or "" if it is a zone of its own. */
+const char *listed_volume_zone(const struct listed_volume *volume);
 
 #define NEVER_CHECKED UINT64_MAX
 

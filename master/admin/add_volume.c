@@ -609,7 +609,7 @@ static void finish_zoning(struct join *join)
     join_finish(join, ST_OK,
                 "the volume is now in %s%s, with the weight %s; run 'larder rebalance' to move "
                 "existing objects",
-                *zone ? "the zone " : "a zone of its own", zone, weight);
+                *zone ? "the zone " : "its default zone", zone, weight);
 }
 
 /* Runs when the registry has applied or rejected the change. After a success, the next round of

@@ -8,6 +8,7 @@
 #include "master/repair/erasure/conversion.h"
 #include "master/volumes/placement/code_fit.h"
 #include "master/volumes/placement/machine_layout.h"
+#include "master/volumes/volumes.h"
 
 static code_set stored_codes(const struct master *master)
 {
@@ -103,11 +104,26 @@ static void check_zones(const struct master *master, struct health *health)
     }
 }
 
+/* Adds a finding if the erasure code keeps the machines from being zones (host_zones.h). */
+static void check_host_zones(const struct master *master, struct health *health)
+{
+    char name[CODE_TEXT];
+    struct code code = master->config->erasure;
+    if (!volumes_forgo_host_zones(master->volumes))
+        return;
+
+    health_add(health, HEALTH_WARNING, "Add machines, or choose a smaller code",
+               "objects may not survive the loss of a machine: the erasure code %s does not fit "
+               "with at most %u fragment%s on each machine, so each volume counts as a zone",
+               code_text(code, name), code.parity, code.parity == 1 ? "" : "s");
+}
+
 void health_of_erasure(const struct master *master, struct health *health)
 {
     char why[CODE_FIT_WHY];
     if (master->config->converts)
         check_conversion(master, health);
+    check_host_zones(master, health);
     if (index_has_fragments(master->index))
         check_zones(master, health);
 

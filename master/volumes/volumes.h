@@ -17,8 +17,10 @@
 #include "common/base/attr.h"
 #include "common/base/files/durable.h"
 #include "common/base/status.h"
+#include "common/format/erasure/fragment.h"
 #include "common/format/objects/key.h"
 #include "common/format/owner.h"
+#include "common/format/placement/drives.h"
 #include "common/format/placement/placement.h"
 #include "common/format/placement/zoning.h"
 #include "common/format/wake_hours.h"
@@ -38,6 +40,9 @@ struct ranked {
     /* The zone's number, which is the table position of the zone's first volume. The numbers change
      * if a volume changes its zone. */
     size_t zone;
+    /* A number that is equal for volumes that share a drive. It is 0 for all volumes if placement
+     * ignores the drives. */
+    size_t drive_group;
 };
 
 /* A disk's write stamps; see volume/disk/write_stamp.h. All are 0 if the volume reports none. */
@@ -61,6 +66,7 @@ struct subvolume_report {
     /* Equal for disks that share a file system on one machine, even if they belong to different
      * volumes. It changes when the machine reboots, and is 0 if it was not reported. */
     uint64_t device;
+    struct drives drives; /* Like `device`, the IDs are valid until the machine reboots. */
     /* The epoch that owns the disk, if it belongs to this store but is not this master's epoch.
      * Otherwise `owner.id` is "". */
     struct epoch owner;
@@ -128,6 +134,10 @@ void volumes_free(struct volumes *volumes);
 /* Sets the number of replicas for which the weights are corrected (shares.h). Until then, they are
  * used as they are, so it saves time to add the known volumes first. */
 void volumes_set_replicas(struct volumes *volumes, unsigned replicas);
+/* Sets the erasure code that the default zones must leave possible (host_zones.h). */
+void volumes_set_code(struct volumes *volumes, struct code code);
+/* Returns true if the volumes get no default zones because of that code. */
+bool volumes_forgo_host_zones(struct volumes *volumes);
 
 /* --- Facts: the persistent information that the index stores about a volume --- */
 
@@ -248,12 +258,14 @@ bool volumes_lack_zones(struct volumes *volumes, const char *const *locations, s
                         size_t wanted);
 enum spreading {
     SPREADING_DONE,
-    SPREADING_POSSIBLE, /* A volume in a zone with too few of the replicas accepts one now. */
+    /* A volume in a zone with too few of the replicas accepts one now, or a volume on another drive
+     * can take one of two replicas that share a drive. */
+    SPREADING_POSSIBLE,
     /* One machine has all replicas, and the others accept none now. The key belongs in the repair
      * queue all the same, because the readiness probe searches there first. */
     SPREADING_BLOCKED
 };
-/* Says whether a repair should spread the key's replicas over the zones more evenly. */
+/* Says whether a repair should spread the key's replicas over the zones and drives more evenly. */
 enum spreading volumes_spreading(struct volumes *volumes, const struct key *key,
                                  const char *const *locations, size_t count, size_t wanted);
 
@@ -302,6 +314,7 @@ size_t volumes_keeping(struct volumes *volumes);
  * - A zone begins to accept replicas, or a volume changes its zone, so that keys may span fewer
  *   zones than they could. This applies only if there are several zones, and one has several
  *   volumes.
+ * - Some volumes share a drive, and a volume begins to accept replicas or changes its drives.
  *
  * This call also marks volumes and disks as lost once --down-after has passed.
  */
@@ -385,7 +398,8 @@ struct replica_status {
 
 /*
  * Looks up the `count` replicas of a record atomically, and fills in one element of `replicas` for
- * each. Appends their current addresses to `text`, separated by commas, and allocates nothing else.
+ * each. Appends their current addresses to `text`, separated by commas. Unless volumes share
+ * drives, it allocates nothing else.
  *
  * Returns true if the replicas are where they belong, which means that `locations` equals the
  * result of volumes_wanted(), in the same order. There is one difference: volumes_wanted() skips a

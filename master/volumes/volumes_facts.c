@@ -113,7 +113,11 @@ static struct volume *add_volume(struct volumes *volumes, const char *name)
     struct share *shares = realloc(volumes->shares, (volumes->count + 1) * sizeof *shares);
     if (shares)
         volumes->shares = shares;
-    if (!volume || !more || !shares) {
+    struct zoned_volume *zonings =
+        realloc(volumes->zonings, (volumes->count + 1) * sizeof *zonings);
+    if (zonings)
+        volumes->zonings = zonings;
+    if (!volume || !more || !shares || !zonings) {
         free(volume);
         return NULL;
     }
@@ -126,6 +130,12 @@ static struct volume *add_volume(struct volumes *volumes, const char *name)
     volumes_add_name(volumes, volume);
     volumes_apply_zoning(volumes);
     return volume;
+}
+
+static bool affects_zoning(const struct volume_facts *before, const struct volume_facts *after)
+{
+    return !zoning_equal(&before->zoning, &after->zoning) || before->removed != after->removed ||
+           strcmp(before->address, after->address) != 0 || !before->id[0] != !after->id[0];
 }
 
 /* Replaces a volume's facts and applies the consequences. A new address makes the state unknown.
@@ -157,8 +167,7 @@ static void apply_facts(struct volumes *volumes, struct volume *volume,
 
     volumes_update_encrypted(volumes);
     volumes_update_digest(volumes, volume);
-    volumes_zoning_changed(volumes, volume, &before.zoning);
-    if (before.removed != facts->removed)
+    if (affects_zoning(&before, &volume->facts))
         volumes_apply_zoning(volumes);
 
     /* disks_need_sweep() also logs the replaced disks, which no longer matter after a removal. */

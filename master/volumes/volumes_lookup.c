@@ -4,6 +4,8 @@
  * than the queries themselves.
  */
 #include <assert.h>
+#include <stdlib.h>
+#include <string.h>
 
 #include "common/base/buf.h"
 #include "common/base/loop.h"
@@ -49,10 +51,55 @@ static void describe_replica(const struct volumes *volumes, const char *location
 }
 
 /* Returns a nonzero number of 63 bits that changes with the set of volumes that keep replicas, and
- * with any zone or weight. The caller holds the lock. */
+ * with any zone, weight or drive group. The caller holds the lock. */
 static uint64_t placement_inputs(const struct volumes *volumes)
 {
     return (volumes->keeping_digest ^ volumes->zoning_changes * 0x9e3779b97f4a7c15ULL) >> 1 | 1;
+}
+
+/* This and the next function set `*balanced` to whether `locations` are the key's wanted locations.
+ * This one allocates nothing, but does not know the drives. The caller holds the lock. */
+static enum status compare_by_zones(const struct volumes *volumes, const struct key *key,
+                                    size_t wanted, const char *const *locations, size_t count,
+                                    bool *balanced)
+{
+    struct placement_best best = {.limit = wanted, .count = 0};
+    assert(wanted <= PLACEMENT_BEST_MAX);
+    for (size_t i = 0; i < volumes->count; i++) {
+        const struct volume *volume = volumes->list[i];
+        const struct placement_volume offered = {
+            .name = volume->name,
+            .len = volume->name_len,
+            .zone = volume->zone,
+            .weight = volumes->weighted ? volume->effective_weight : 0};
+        if (!volumes_keeps_replicas(volume, NULL))
+            continue;
+        enum status st = placement_offer(&best, key, &offered);
+        if (st)
+            return st;
+    }
+
+    *balanced = best.count == count;
+    for (size_t i = 0; i < count && *balanced; i++)
+        *balanced = placement_matches(&best, i, volumes->subvolumes, locations[i]);
+    return ST_OK;
+}
+
+static enum status compare_by_drives(const struct volumes *volumes, const struct key *key,
+                                     size_t wanted, const char *const *locations, size_t count,
+                                     bool *balanced)
+{
+    struct ranked *chosen;
+    size_t chosen_count;
+    enum status st = volumes_choose(volumes, key, wanted, &chosen, &chosen_count);
+    if (st)
+        return st;
+
+    *balanced = chosen_count == count;
+    for (size_t i = 0; i < count && *balanced; i++)
+        *balanced = strcmp(chosen[i].location, locations[i]) == 0;
+    free(chosen);
+    return ST_OK;
 }
 
 /* Returns true if `locations` are the key's wanted locations. `*memo` caches the result in its
@@ -65,26 +112,13 @@ static bool check_balance(const struct volumes *volumes, const struct key *key, 
     if (*memo >> 1 == now)
         return *memo & 1;
 
-    struct placement_best best = {.limit = wanted, .count = 0};
-    assert(wanted <= PLACEMENT_BEST_MAX);
-    *memo = 0;
-    for (size_t i = 0; i < volumes->count; i++) {
-        const struct volume *volume = volumes->list[i];
-        const struct placement_volume offered = {
-            .name = volume->name,
-            .len = volume->name_len,
-            .zone = volume->zone,
-            .weight = volumes->weighted ? volume->effective_weight : 0};
-        if (!volumes_keeps_replicas(volume, NULL))
-            continue;
-        if (placement_offer(&best, key, &offered))
-            return false; /* A failed MD5 must not fail the read. This result is not cached. */
-    }
+    bool balanced = false;
+    enum status st = volumes->has_drive_groups
+                         ? compare_by_drives(volumes, key, wanted, locations, count, &balanced)
+                         : compare_by_zones(volumes, key, wanted, locations, count, &balanced);
 
-    bool balanced = best.count == count;
-    for (size_t i = 0; i < count && balanced; i++)
-        balanced = placement_matches(&best, i, volumes->subvolumes, locations[i]);
-    *memo = now << 1 | balanced;
+    /* A failure must not fail the read, and its result is not cached. */
+    *memo = st ? 0 : now << 1 | balanced;
     return balanced;
 }
 

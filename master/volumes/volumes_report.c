@@ -107,6 +107,7 @@ static struct listed_volume list_volume(const struct volume *volume, unsigned su
         .disk_count = disk_count,
         .added_ms = volume->facts.added_ms,
         .zoning = volume->facts.zoning,
+        .default_zone = volume->facts.zoning.zone[0] ? "" : volume->zoning.zone,
         .host = volume->host,
         .dir = volume->dir,
         .encrypted = volume->encrypted,

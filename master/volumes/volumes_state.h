@@ -9,6 +9,7 @@
 #include <pthread.h>
 #include <stdatomic.h>
 
+#include "common/format/placement/host_zones.h"
 #include "master/volumes/volumes.h"
 
 struct layout_warning {
@@ -36,11 +37,14 @@ struct volume {
     struct volume *next_in_slot; /* The next volume in the same slot of `by_name`. */
     bool in_digest;              /* The volume is part of `keeping_digest`. */
     struct volume_facts facts;   /* `facts.address` is never "" here. */
+    struct zoning zoning;        /* `facts.zoning`, with the default zone applied (host_zones.h). */
     size_t zone;                 /* The number of the volume's zone; see struct ranked. */
     uint64_t effective_weight;   /* See shares.h. It is not valid if the volume was removed. */
     /* In the first volume of a zone: how widely the zone accepted replicas at the last call of
      * volumes_zone_opened(). */
     size_t zone_openness;
+    struct drives drives;      /* The drives that had its objects when a disk last worked. */
+    size_t drive_group;        /* The position of the first volume in its drive group. */
     char host[ZONE_MAX + 1];   /* The host name in the last report, or "" before the first one. */
     char dir[VOLUME_DIR_SIZE]; /* Likewise, the directory. */
     enum volume_state state;
@@ -85,15 +89,17 @@ struct volume {
     } awaited;
     bool lacks_shards; /* The server is too old for shards, or rejects their files. */
     bool takes_batches;
-    bool encrypted; /* See volumes_all_encrypted(). */
-    bool responded; /* The volume has answered a health check since startup. */
-    bool checked;   /* The volume has been checked at least once since startup. */
+    bool hides_drives; /* It has responded, but has not said which drives it uses. */
+    bool encrypted;    /* See volumes_all_encrypted(). */
+    bool responded;    /* The volume has answered a health check since startup. */
+    bool checked;      /* The volume has been checked at least once since startup. */
 };
 
 struct volumes {
     pthread_rwlock_t lock; /* Protects the members below and all volumes. */
     unsigned subvolumes;   /* The value of --subvolumes. */
     unsigned replicas;     /* The value of --replicas. */
+    struct code code;      /* The value of --erasure. */
     uint64_t down_after_ms;
     uint64_t loss_count;       /* See volumes_loss_count(). */
     uint64_t swept_loss_count; /* See volumes_swept(). */
@@ -103,10 +109,13 @@ struct volumes {
     bool has_paths;                       /* The name of some volume contains a '/'. */
     /* The XOR of the hashed names of the volumes that keep replicas. */
     uint64_t keeping_digest;
-    struct share *shares; /* Working memory for shares_compute(), with `count` entries. */
+    struct share *shares;         /* Working memory for shares_compute(), with `count` entries. */
+    struct zoned_volume *zonings; /* The same for host_zones_assign(). */
+    enum host_zones host_zones;
+    bool has_drive_groups; /* Placement heeds the drives, because only some volumes share one. */
     bool zoned;    /* There are several zones, and at least one of them has several volumes. */
     bool weighted; /* The effective weights are not all equal. */
-    uint64_t zoning_changes;               /* The number of calls of volumes_apply_zoning(). */
+    uint64_t zoning_changes;               /* It rises if zones, weights or drive groups change. */
     atomic_bool rolled_back;               /* See volumes_take_rollback(). It needs no lock. */
     atomic_bool all_encrypted;             /* It may be read without the lock. */
     _Atomic(struct wake_hours) wake_hours; /* See volumes_wake_hours(). */
@@ -153,15 +162,22 @@ bool volumes_keeps_replicas(const struct volume *volume, const char *subvolume);
 /* Returns true if a repair has recently waited for space that `awaited.disk` still lacks. */
 bool volumes_holds_up_repair(const struct volume *volume);
 
+/* Implements volumes_wanted(). */
+enum status volumes_choose(const struct volumes *volumes, const struct key *key, size_t wanted,
+                           struct ranked **list, size_t *count) MUST_CHECK;
+
 /* Implements volumes_add_address(). `volume` is the location's volume, or NULL. */
 void volumes_write_address(const struct volume *volume, const char *location, struct buf *out);
 
-/* The remaining functions require the write lock. Call volumes_apply_zoning() after adding or
- * removing a volume, and volumes_zoning_changed() after its zoning may have changed from
- * `before`. */
+/* The remaining functions require the write lock. Call volumes_apply_zoning() after a volume was
+ * added or removed, has changed its zoning or address, or has gained or lost its identity. */
 void volumes_apply_zoning(struct volumes *volumes);
-void volumes_zoning_changed(struct volumes *volumes, const struct volume *volume,
-                            const struct zoning *before);
+/* Call this after a volume has reported its disks. */
+void volumes_note_drives(struct volumes *volumes, struct volume *volume);
+/* Sets `has_drive_groups`, and each volume's `drive_group`. */
+void volumes_group_drives(struct volumes *volumes);
+/* Makes the next volumes_zone_opened() treat every zone as newly opened. */
+void volumes_reopen_zones(struct volumes *volumes);
 /* Returns true if, since the last call, a zone has begun to accept replicas of more keys, or a
  * volume has changed its zone. volumes_spreading() may then have changed for any key. */
 bool volumes_zone_opened(struct volumes *volumes);

@@ -58,6 +58,7 @@ void volumes_free(struct volumes *volumes)
 
     free(volumes->list);
     free(volumes->shares);
+    free(volumes->zonings);
     (void)pthread_rwlock_destroy(&volumes->lock);
     free(volumes);
 }
@@ -349,30 +350,7 @@ bool volumes_settled(struct volumes *volumes, const char *location)
     return status_of(volumes, location).settled;
 }
 
-static enum spread_fit fits_if_kept(const void *arg UNUSED, const struct ranked *location)
-{
-    return location->keeps ? SPREAD_FIT : SPREAD_UNFIT;
-}
-
-enum status volumes_wanted(struct volumes *volumes, const struct key *key, size_t wanted,
-                           struct ranked **list, size_t *count)
-{
-    struct spread spread = {.fit = fits_if_kept};
-    enum status st = volumes_rank(volumes, key, list, &spread.ranked_count);
-    spread.ranked = *list;
-    *count = 0;
-    if (st || !*list)
-        return st;
-
-    spread_choose(&spread, wanted);
-    /* The chosen entries are in list order, so none is overwritten before it has been moved. */
-    for (size_t i = 0; i < spread.count; i++)
-        (*list)[i] = *spread.chosen[i];
-    *count = spread.count;
-    return ST_OK;
-}
-
-/* Does the work of volumes_rank(). The caller holds the lock, and `list` is large enough for all
+/* Fills in the placement order. The caller holds the lock, and `list` is large enough for all
  * volumes. */
 static enum status rank(const struct volumes *volumes, const struct key *key, struct ranked *list,
                         size_t *count)
@@ -402,6 +380,7 @@ static enum status rank(const struct volumes *volumes, const struct key *key, st
         list[i].state = volumes_state_of(volume, disk);
         list[i].kind = volume->kind;
         list[i].zone = volume->zone;
+        list[i].drive_group = volumes->has_drive_groups ? volume->drive_group + 1 : 0;
         list[i].keeps = volumes_keeps_replicas(volume, disk);
     }
 
@@ -412,23 +391,62 @@ static enum status rank(const struct volumes *volumes, const struct key *key, st
     return st;
 }
 
-enum status volumes_rank(struct volumes *volumes, const struct key *key, struct ranked **list,
-                         size_t *count)
+/* Implements volumes_rank(). The caller holds the lock. */
+static enum status list_ranked(const struct volumes *volumes, const struct key *key,
+                               struct ranked **list, size_t *count)
 {
     *count = 0;
-    (void)pthread_rwlock_rdlock(&volumes->lock);
     *list = NULL;
-    enum status st = ST_OK;
-    if (volumes->count) {
-        *list = malloc(volumes->count * sizeof **list);
-        st = rank(volumes, key, *list, count);
-    }
-    (void)pthread_rwlock_unlock(&volumes->lock);
+    if (!volumes->count)
+        return ST_OK;
 
+    *list = malloc(volumes->count * sizeof **list);
+    enum status st = rank(volumes, key, *list, count);
     if (st) {
         free(*list);
         *list = NULL;
     }
+    return st;
+}
+
+enum status volumes_rank(struct volumes *volumes, const struct key *key, struct ranked **list,
+                         size_t *count)
+{
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    enum status st = list_ranked(volumes, key, list, count);
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    return st;
+}
+
+static enum spread_fit fits_if_kept(const void *arg UNUSED, const struct ranked *location)
+{
+    return location->keeps ? SPREAD_FIT : SPREAD_UNFIT;
+}
+
+enum status volumes_choose(const struct volumes *volumes, const struct key *key, size_t wanted,
+                           struct ranked **list, size_t *count)
+{
+    struct spread spread = {.fit = fits_if_kept};
+    enum status st = list_ranked(volumes, key, list, &spread.ranked_count);
+    spread.ranked = *list;
+    *count = 0;
+    if (st || !*list)
+        return st;
+
+    spread_choose(&spread, wanted);
+    /* The chosen entries are in list order, so none is overwritten before it has been moved. */
+    for (size_t i = 0; i < spread.count; i++)
+        (*list)[i] = *spread.chosen[i];
+    *count = spread.count;
+    return ST_OK;
+}
+
+enum status volumes_wanted(struct volumes *volumes, const struct key *key, size_t wanted,
+                           struct ranked **list, size_t *count)
+{
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    enum status st = volumes_choose(volumes, key, wanted, list, count);
+    (void)pthread_rwlock_unlock(&volumes->lock);
     return st;
 }
 
@@ -705,8 +723,9 @@ static void carry_down_time(const struct volume *volume, struct subvolume_report
 static bool check_succeeded(struct volumes *volumes, struct volume *volume,
                             struct volume_report *report)
 {
-    bool first = false;
+    bool first = false, has_new_zoning = false;
     struct volume_facts *facts = &volume->facts;
+    bool had_identity = facts->id[0] != '\0';
 
     volume->missed_checks = 0;
     volume->responded = true;
@@ -749,6 +768,7 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
     volume->subvolumes = report->subvolumes;
     volume->subvolume_count = report->subvolume_count;
     layout_check(volume, volumes->subvolumes);
+    volumes_note_drives(volumes, volume);
 
     /* The server's identity and the report's verdict decide the volume's state. */
     const struct volume *other =
@@ -785,9 +805,8 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
 
         /* A new volume must not get objects before its zone and weight apply. They are saved
          * together with its identity. Later changes go through the registry (check_facts.c). */
-        struct zoning before = facts->zoning;
-        if ((first || facts->fresh) && zoning_merge(&facts->zoning, &report->zoning))
-            volumes_zoning_changed(volumes, volume, &before);
+        if (first || facts->fresh)
+            has_new_zoning = zoning_merge(&facts->zoning, &report->zoning);
 
         if (volume->encrypted != report->encrypted) {
             volume->encrypted = report->encrypted;
@@ -795,6 +814,9 @@ static bool check_succeeded(struct volumes *volumes, struct volume *volume,
         }
         volumes_set_state(volume, VOLUME_UP, "it responds");
     }
+
+    if (has_new_zoning || (facts->id[0] && !had_identity))
+        volumes_apply_zoning(volumes);
 
     disks_seen(volume, volume->state == VOLUME_UP ? report : NULL);
     report->subvolumes = NULL;

@@ -1,6 +1,6 @@
 /*
  * This file answers questions about zones (larder-design(7), 'Placement'): which zone a volume is
- * in, and whether the replicas of a key could be spread over the zones more evenly.
+ * in, and whether the replicas of a key could be spread over the zones and drives more evenly.
  */
 #include <string.h>
 
@@ -10,6 +10,38 @@
 #include "master/volumes/placement/machine_layout.h"
 #include "master/volumes/volumes_state.h"
 
+void volumes_reopen_zones(struct volumes *volumes)
+{
+    for (size_t i = 0; i < volumes->count; i++)
+        volumes->list[i]->zone_openness = 0;
+}
+
+/* Sets each volume's `zoning` from the facts. Only a larder-volume has an identity, which the index
+ * remembers, so the zones do not depend on which volumes are up. */
+static void assign_zones(struct volumes *volumes)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < volumes->count; i++) {
+        const struct volume_facts *facts = &volumes->list[i]->facts;
+        if (!facts->removed)
+            volumes->zonings[count++] = (struct zoned_volume){.address = facts->address,
+                                                              .is_larder = facts->id[0] != '\0',
+                                                              .given = &facts->zoning};
+    }
+    volumes->host_zones = host_zones_assign(volumes->zonings, count, volumes->code);
+
+    bool has_changed = false;
+    for (size_t i = 0, member = 0; i < volumes->count; i++) {
+        struct volume *volume = volumes->list[i];
+        const struct zoning *zoning =
+            volume->facts.removed ? &volume->facts.zoning : &volumes->zonings[member++].effective;
+        has_changed |= strcmp(volume->zoning.zone, zoning->zone) != 0;
+        volume->zoning = *zoning;
+    }
+    if (has_changed)
+        volumes_reopen_zones(volumes);
+}
+
 /* Gives each volume the position of the first volume in its zone. A volume without a zone is a zone
  * of its own. */
 static void number_zones(struct volumes *volumes)
@@ -17,10 +49,10 @@ static void number_zones(struct volumes *volumes)
     size_t zones = 0;
     for (size_t i = 0; i < volumes->count; i++) {
         struct volume *volume = volumes->list[i];
-        const struct zoning *zoning = &volume->facts.zoning;
+        const struct zoning *zoning = &volume->zoning;
         volume->zone = i;
         for (size_t j = 0; zoning->zone[0] && j < i && volume->zone == i; j++)
-            if (strcmp(volumes->list[j]->facts.zoning.zone, zoning->zone) == 0)
+            if (strcmp(volumes->list[j]->zoning.zone, zoning->zone) == 0)
                 volume->zone = j;
         zones += volume->zone == i;
     }
@@ -37,7 +69,7 @@ static void set_effective_weights(struct volumes *volumes)
         const struct volume *volume = volumes->list[i];
         if (!volume->facts.removed)
             shares[count++] =
-                (struct share){.volume = i, .name = volume->name, .zoning = &volume->facts.zoning};
+                (struct share){.volume = i, .name = volume->name, .zoning = &volume->zoning};
     }
     shares_compute(shares, count, volumes->replicas);
 
@@ -51,7 +83,9 @@ static void set_effective_weights(struct volumes *volumes)
 void volumes_apply_zoning(struct volumes *volumes)
 {
     volumes->zoning_changes++;
+    assign_zones(volumes);
     number_zones(volumes);
+    volumes_group_drives(volumes);
     set_effective_weights(volumes);
 }
 
@@ -63,18 +97,20 @@ void volumes_set_replicas(struct volumes *volumes, unsigned replicas)
     (void)pthread_rwlock_unlock(&volumes->lock);
 }
 
-void volumes_zoning_changed(struct volumes *volumes, const struct volume *volume,
-                            const struct zoning *before)
+void volumes_set_code(struct volumes *volumes, struct code code)
 {
-    if (zoning_equal(before, &volume->facts.zoning))
-        return;
+    (void)pthread_rwlock_wrlock(&volumes->lock);
+    volumes->code = code;
     volumes_apply_zoning(volumes);
+    (void)pthread_rwlock_unlock(&volumes->lock);
+}
 
-    /* After a change of zone, make the next volumes_zone_opened() treat every zone as newly
-     * opened. */
-    if (strcmp(before->zone, volume->facts.zoning.zone) != 0)
-        for (size_t i = 0; i < volumes->count; i++)
-            volumes->list[i]->zone_openness = 0;
+bool volumes_forgo_host_zones(struct volumes *volumes)
+{
+    (void)pthread_rwlock_rdlock(&volumes->lock);
+    bool is_unfit = volumes->host_zones == HOST_ZONES_UNFIT;
+    (void)pthread_rwlock_unlock(&volumes->lock);
+    return is_unfit;
 }
 
 /* --- Spreading replicas over zones --- */
@@ -93,7 +129,8 @@ static bool accepts_replicas(const struct volume *volume)
 /* Returns a number that rises when a zone begins to accept replicas of more keys, and is SIZE_MAX
  * if it accepts all. The key determines which disk of a volume is used, so a volume with a full or
  * failed disk accepts only some keys. The disks that refuse are counted instead of those that
- * accept, because a PUT may create one that accepts. */
+ * accept, because a PUT may create one that accepts. With drive groups, the number rises with every
+ * volume that accepts replicas, because that volume may have another drive. */
 static size_t zone_openness(const struct volumes *volumes, size_t zone)
 {
     size_t openness = 0;
@@ -105,7 +142,7 @@ static size_t zone_openness(const struct volumes *volumes, size_t zone)
         size_t refusing = 0;
         for (size_t n = 0; n < volume->subvolume_count; n++)
             refusing += !volume_writable(volume->subvolumes[n].state);
-        if (!refusing)
+        if (!refusing && !volumes->has_drive_groups)
             return SIZE_MAX;
         openness += PLACEMENT_SUBVOLUMES_MAX + 1 - refusing;
     }
@@ -116,7 +153,8 @@ bool volumes_zone_opened(struct volumes *volumes)
 {
     bool opened = false;
     for (size_t zone = 0; zone < volumes->count; zone++) {
-        size_t openness = volumes->zoned ? zone_openness(volumes, zone) : 0;
+        bool spreads = volumes->zoned || volumes->has_drive_groups;
+        size_t openness = spreads ? zone_openness(volumes, zone) : 0;
         opened = opened || openness > volumes->list[zone]->zone_openness;
         volumes->list[zone]->zone_openness = openness;
     }
@@ -192,6 +230,34 @@ bool volumes_lack_zones(struct volumes *volumes, const char *const *locations, s
     return lacks;
 }
 
+static size_t holders_in_drive_group(const struct holders *holders, const struct volume *volume)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < holders->count; i++)
+        count += holders->list[i]->drive_group == volume->drive_group;
+    return count;
+}
+
+/* Returns true if the volume's drive group has no replica, and two replicas that share a group are
+ * in the volume's zone. Without zones, they may be anywhere. spread_choose() then prefers the
+ * volume to one of the two. */
+static bool would_add_drive(const struct volumes *volumes, const struct holders *holders,
+                            const struct volume *volume)
+{
+    if (holders_in_drive_group(holders, volume))
+        return false;
+
+    struct holders nearby = {0};
+    for (size_t i = 0; i < holders->count; i++)
+        if (!volumes->zoned || holders->list[i]->zone == volume->zone)
+            nearby.list[nearby.count++] = holders->list[i];
+
+    for (size_t i = 0; i < nearby.count; i++)
+        if (holders_in_drive_group(&nearby, nearby.list[i]) > 1)
+            return true;
+    return false;
+}
+
 enum spreading volumes_spreading(struct volumes *volumes, const struct key *key,
                                  const char *const *locations, size_t count, size_t wanted)
 {
@@ -199,22 +265,29 @@ enum spreading volumes_spreading(struct volumes *volumes, const struct key *key,
     bool can = false;
 
     (void)pthread_rwlock_rdlock(&volumes->lock);
-    find_holders(volumes, locations, volumes->zoned ? count : 0, &holders);
+    bool is_zoned = volumes->zoned;
+    find_holders(volumes, locations, is_zoned || volumes->has_drive_groups ? count : 0, &holders);
 
     /* Look for a volume whose zone would still have fewer replicas than the fullest zone has
      * now. */
-    if (holders.most > 1 && holders.zones < wanted)
+    if (is_zoned && holders.most > 1 && holders.zones < wanted)
         for (size_t i = 0; i < volumes->count && !can; i++) {
             const struct volume *volume = volumes->list[i];
             can = holders_in_zone(&holders, volume->zone) + 1 < holders.most &&
                   !is_holder(&holders, volume) && accepts_replicas(volume) &&
                   accepts_key(volumes, volume, key);
         }
+
+    for (size_t i = 0; volumes->has_drive_groups && i < volumes->count && !can; i++) {
+        const struct volume *volume = volumes->list[i];
+        can = would_add_drive(volumes, &holders, volume) && accepts_replicas(volume) &&
+              accepts_key(volumes, volume, key);
+    }
     (void)pthread_rwlock_unlock(&volumes->lock);
 
     if (can)
         return SPREADING_POSSIBLE;
-    bool is_confined = holders.zones == 1 && holders.count == count && count >= wanted;
+    bool is_confined = is_zoned && holders.zones == 1 && holders.count == count && count >= wanted;
     if (is_confined && machine_layout_get(volumes, (unsigned)wanted).spreads)
         return SPREADING_BLOCKED;
     return SPREADING_DONE;

@@ -224,6 +224,7 @@ void subvolume_report(struct subvolume *sub, struct subvolume_report *report)
         .tested_ms = sub->tested_ms,
         .stamp = sub->stamp,
         .device = sub->device,
+        .drives = sub->drives,
         .present = sub->was_present || sub->id[0] || sub->failed || sub->refused,
         .no_attributes = sub->present && sub->no_attributes,
     };

@@ -53,9 +53,10 @@ struct subvolume_report {
     bool slow;                  /* See disk_queue_is_slow(). */
     char id[IDENTITY_SIZE + 1]; /* the expected identity; empty if there is none yet */
     struct write_stamp stamp;
-    dev_t device;       /* equal for subvolumes on the same file system */
-    bool present;       /* false if the subvolume has never existed */
-    bool no_attributes; /* MD5s cannot be stored, so corruption goes undetected */
+    dev_t device;         /* equal for subvolumes on the same file system */
+    struct drives drives; /* see sysfs_drives_of() */
+    bool present;         /* false if the subvolume has never existed */
+    bool no_attributes;   /* MD5s cannot be stored, so corruption goes undetected */
 };
 
 /* Selects the default reserve, which is 5% of the disk, but normally 20 MiB to 1 GiB. */

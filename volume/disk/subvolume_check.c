@@ -18,6 +18,7 @@
 #include "volume/disk/identity.h"
 #include "volume/disk/letter_case.h"
 #include "volume/disk/read_test.h"
+#include "volume/disk/sysfs_drives.h"
 
 enum {
     CHECK_SLOW_MS = 1000, /* a check that takes longer may be hung */
@@ -34,6 +35,7 @@ struct check {
     uint64_t id_version; /* see read_id_version() */
     struct stat directory;
     struct statvfs fs;
+    struct drives drives;
     bool no_attributes, ignores_case;
     bool first; /* this disk has just appeared; `quarantined` is set only then */
     uint64_t quarantined;
@@ -151,6 +153,11 @@ static void examine(struct subvolume *sub, struct check *check, int fd)
     }
 
     check->first = check->directory.st_dev != sub->device || check->directory.st_ino != sub->inode;
+
+    /* A file system that has changed its size may have been extended to another drive. */
+    bool is_resized = (uint64_t)check->fs.f_blocks * check->fs.f_frsize != sub->total;
+    check->drives = check->first || is_resized ? sysfs_drives_of(fd) : sub->drives;
+
     check->id_version = read_id_version(fd);
     bool is_unchanged = !check->first && check->id_version == sub->id_version;
     if (is_unchanged && (check->rests || sub->substitute.len)) {
@@ -322,6 +329,7 @@ static void publish(struct subvolume *sub, const struct check *check)
     sub->unreadable = sub->unreadable && !check->first;
     sub->device = check->directory.st_dev;
     sub->inode = check->directory.st_ino;
+    sub->drives = check->drives;
 
     /* f_bavail is the space available to this process; f_bfree includes the space reserved for
      * root. File systems without a fixed number of inodes report 0 in f_files. */

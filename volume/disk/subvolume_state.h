@@ -67,6 +67,7 @@ struct subvolume {
     bool no_attributes;         /* the file system has no extended attributes */
     dev_t device;               /* with `inode`, identifies the directory that was last found */
     ino_t inode;
+    struct drives drives;
     uint64_t free, total, used, files, inodes_percent, errors, quarantined;
     uint64_t reclaimable; /* see subvolume_add_reclaimable() */
     uint64_t reserved;    /* see subvolume_reserve_space() */

@@ -101,9 +101,9 @@ static bool add_device(struct health_check *health, dev_t device)
     return true;
 }
 
-/* Returns an ID for a file system that is the same for all volume servers on this machine, until
- * the next boot. A master uses the ID to count shared space only once. */
-static uint64_t device_id(dev_t device)
+/* Turns the number of a file system or drive into an ID that is the same for all volume servers on
+ * this machine, until the next boot. A master uses the ID to find out what volumes share. */
+static uint64_t device_id(uint64_t device)
 {
     static _Thread_local char text[36];
     static _Thread_local ssize_t len;
@@ -115,7 +115,7 @@ static uint64_t device_id(dev_t device)
         }
     }
 
-    return hash_bytes((uint64_t)device, text, len > 0 ? (size_t)len : 0);
+    return hash_bytes(device, text, len > 0 ? (size_t)len : 0);
 }
 
 /* Returns a copy of a text in which control characters and bytes that are not UTF-8 are replaced by
@@ -247,6 +247,8 @@ static void add_ownership(struct health_check *health, struct disk_health *disk,
     disk->stamps.last = found->stamp.last;
     disk->id = wire_copy(memory, found->id);
     disk->device = device_id(found->device);
+    for (size_t i = 0; i < found->drives.count; i++) /* A JSON number holds only 53 bits. */
+        drives_add(&disk->drives, device_id(found->drives.ids[i]) >> 11);
     disk->used = found->used;
     disk->usable = found->usable;
     disk->inodes_percent = found->inodes_percent;

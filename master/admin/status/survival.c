@@ -146,7 +146,7 @@ static void add_statement(struct buf *out, const struct survival *survival)
 
     if (survival->disks == 0 && survival->zones <= 0) {
         add_any(out, survival->volumes, "volume");
-        buf_adds(out, ", but not the loss of a drive: several volumes are on one file system");
+        buf_adds(out, ", but not the loss of a drive: several volumes are on the same drive");
     } else if (survival->zones < 0) {
         add_any(out, survival->volumes, "volume");
         if (parts < survival->volumes) {
@@ -195,7 +195,7 @@ static void add_notes(struct store_status *status, const struct survival *surviv
 {
     struct buf note = BUF_INIT;
     if (survival->disks >= 0 && survival->disks < survival->zones) {
-        buf_addf(&note, "But these %ss share a file system, so they can fail together: objects ",
+        buf_addf(&note, "But these %ss share a drive, so they can fail together: objects ",
                  zone_word(survival));
         buf_adds(&note, survival->disks ? "survive only the loss of "
                                         : "do not survive the loss of a drive");
@@ -204,7 +204,7 @@ static void add_notes(struct store_status *status, const struct survival *surviv
         buf_addc(&note, '.');
         add_composed(status, &note);
     } else if (survival->disks > 0 && survival->disks < survival->volumes) {
-        add_note(status, "Volumes that share a file system count as one disk.");
+        add_note(status, "Volumes that share a drive count as one disk.");
     }
 
     if (survival->crowded && !survival->unknown) {

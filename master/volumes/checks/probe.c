@@ -70,6 +70,7 @@ static void copy_disk(struct subvolume_report *to, const struct disk_health *dis
                                                .first = disk->stamps.first,
                                                .last = disk->stamps.last},
                                     .device = disk->device,
+                                    .drives = disk->drives,
                                     .no_xattrs = disk->no_attributes};
 
     strncpy(to->name, disk->name, sizeof to->name - 1);

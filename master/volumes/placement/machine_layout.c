@@ -21,7 +21,7 @@ struct machine_layout machine_layout_get(struct volumes *volumes, unsigned repli
         if (!stays(volume))
             continue;
 
-        zones_fit &= volume->facts.zoning.zone[0] != 0;
+        zones_fit &= volume->zoning.zone[0] != 0;
         for (size_t j = 0; j < i; j++) {
             const struct volume *other = volumes->list[j];
             if (!stays(other))

@@ -11,9 +11,9 @@ struct volumes;
 
 /* Draining volumes are left out, but those that are full or down are not. */
 struct machine_layout {
-    /* True if --replicas is above 1, there are several zones, every volume has a named zone, and
-     * each machine is in only one zone. Given enough space, repair then puts a replica of every
-     * object on a second machine. */
+    /* True if --replicas is above 1, there are several zones, every volume has a given or a default
+     * zone, and each machine is in only one zone. Given enough space, repair then puts a replica of
+     * every object on a second machine. */
     bool spreads;
     unsigned most_volumes; /* The largest number of volumes on one machine. */
 };

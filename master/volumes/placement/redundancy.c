@@ -24,7 +24,7 @@ struct redundancy redundancy_min(struct redundancy a, struct redundancy b)
 static bool all_have_zones(const struct volumes *volumes)
 {
     for (size_t i = 0; i < volumes->count; i++)
-        if (!volumes->list[i]->facts.removed && !volumes->list[i]->facts.zoning.zone[0])
+        if (!volumes->list[i]->facts.removed && !volumes->list[i]->zoning.zone[0])
             return false;
     return true;
 }
@@ -34,19 +34,37 @@ struct position {
     const struct volume *volume;
     size_t zone;
     uint64_t device;
+    const struct drives *drives;
 };
 
 static struct position position_of(const struct volume *volume, const char *disk, bool zoned)
 {
+    static const struct subvolume_report unreported;
     const struct subvolume_report *report = volumes_disk_report(volume, disk);
-    return (struct position){volume, zoned ? volume->zone : 0, report ? report->device : 0};
+    if (!report)
+        report = &unreported;
+    return (struct position){volume, zoned ? volume->zone : 0, report->device, &report->drives};
 }
 
-/* Returns true if two replicas may be on the same file system. A device number includes the
- * machine's boot ID, so it also identifies a disk across zones. Two unknown devices are assumed to
- * be the same unless their zones differ. */
+/* Returns true if the disk has the file system at `position`, or shares a drive with it. */
+static bool fails_with(const struct subvolume_report *disk, const struct position *position)
+{
+    return disk->device == position->device || drives_overlap(&disk->drives, position->drives);
+}
+
+static uint64_t hash_disk(uint64_t seed, uint64_t device, const struct drives *drives)
+{
+    uint64_t hash = hash_bytes(seed, (const char *)&device, sizeof device);
+    return hash_bytes(hash, (const char *)drives->ids, drives->count * sizeof *drives->ids);
+}
+
+/* Returns true if two replicas may be on the same drive or file system. A device number includes
+ * the machine's boot ID, so it also identifies a disk across zones. Two unknown devices are assumed
+ * to be the same unless their zones differ. */
 static bool on_same_disk(const struct position *a, const struct position *b)
 {
+    if (drives_overlap(a->drives, b->drives))
+        return true;
     return a->device == b->device && (a->device || a->zone == b->zone);
 }
 
@@ -77,7 +95,7 @@ void redundancy_find_domains(struct volumes *volumes, const char *const *locatio
                                    [DOMAIN_PLACEMENT_ZONE] = seen[j].volume->zone == volume->zone};
             for (size_t kind = 0; kind < DOMAIN_KINDS; kind++)
                 if (shares[kind])
-                    domains[i].bits[kind] = UINT64_C(1) << j;
+                    domains[i].bits[kind] = j == i ? UINT64_C(1) << i : domains[j].bits[kind];
         }
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
@@ -147,7 +165,7 @@ static bool uses_disk(const struct volumes *volumes, const struct volume *other,
     if (zoned && !position->device && other->zone != position->zone)
         return false;
     for (size_t i = 0; i < other->subvolume_count; i++)
-        if (other->subvolumes[i].device == position->device && disk_accepts(volumes, other, i))
+        if (fails_with(&other->subvolumes[i], position) && disk_accepts(volumes, other, i))
             return true;
     return false;
 }
@@ -186,9 +204,50 @@ static bool zones_share_disk(const struct volumes *volumes)
     return false;
 }
 
-/* Returns the fewest disks that `found.volumes` files of a new object can end up on. Placement uses
- * as many zones as it can, but does not know which volumes share a disk. In the worst case, it
- * therefore picks those that do. Each zone still adds a disk, unless zones share one. */
+/* Returns true if the volume at position `i` is the first of its drive group that accepts all
+ * keys. */
+static bool opens_drive_group(const struct volumes *volumes, size_t i)
+{
+    size_t group = volumes->list[i]->drive_group;
+    for (size_t j = group; j <= i; j++)
+        if (volumes->list[j]->drive_group == group &&
+            acceptance_of(volumes, volumes->list[j]) == ACCEPTS_ALL)
+            return j == i;
+    return false;
+}
+
+/* Returns how many of a new object's `files` are sure to get a drive group to themselves, or 0 if
+ * placement ignores the drives. Placement works in rounds, in which each zone that has a volume
+ * left gets one file. Within a round, the zones that have an unused drive group come first. */
+static unsigned count_own_drives(const struct volumes *volumes, unsigned files)
+{
+    if (!volumes->has_drive_groups || (volumes->zoned && zones_share_disk(volumes)))
+        return 0;
+
+    /* Without zones, the volumes are chosen as if they were all in one zone. */
+    struct zone_sizes by_volumes = {0}, by_groups = {0};
+    for (size_t zone = 0; zone < (volumes->zoned ? volumes->count : 1); zone++) {
+        unsigned accepting = 0, groups = 0;
+        for (size_t i = zone; i < volumes->count; i++) {
+            if (volumes->zoned && volumes->list[i]->zone != zone)
+                continue;
+            accepting += acceptance_of(volumes, volumes->list[i]) != ACCEPTS_NONE;
+            groups += opens_drive_group(volumes, i);
+        }
+        zone_sizes_add(&by_volumes, accepting);
+        zone_sizes_add(&by_groups, groups);
+    }
+
+    unsigned own = 0;
+    for (size_t round = 0; round < FRAGMENTS_MAX; round++) {
+        own += MIN(files, by_groups.above[round]);
+        files -= MIN(files, by_volumes.above[round]);
+    }
+    return own;
+}
+
+/* Returns the fewest disks that `found.volumes` files of a new object can end up on, if placement
+ * picks the volumes that share a disk. Each zone still adds a disk, unless zones share one. */
 static unsigned fewest_disks(const struct volumes *volumes, bool zoned, struct redundancy found)
 {
     unsigned most = most_on_one_disk(volumes, zoned), disks = (found.volumes + most - 1) / most;
@@ -216,7 +275,8 @@ static struct redundancy redundancy_of_new_objects(const struct volumes *volumes
 
     struct redundancy found = {.volumes = all < min_replicas ? min_replicas : MIN(all, replicas)};
     found.zones = zones ? MIN(zones, found.volumes) : 1;
-    found.disks = fewest_disks(volumes, zoned, found);
+    unsigned own_drives = count_own_drives(volumes, found.volumes);
+    found.disks = MAX(fewest_disks(volumes, zoned, found), own_drives);
     return found;
 }
 
@@ -233,7 +293,8 @@ struct redundancy redundancy_of_code(struct volumes *volumes, const struct code 
     (void)pthread_rwlock_rdlock(&volumes->lock);
     bool zoned = all_have_zones(volumes);
     found.zones = zoned ? zone_sizes_redundancy(used, *code) : 1;
-    found.disks = fewest_disks(volumes, zoned, found);
+    if (count_own_drives(volumes, code_fragments(*code)) < code_fragments(*code))
+        found.disks = fewest_disks(volumes, zoned, found);
     (void)pthread_rwlock_unlock(&volumes->lock);
     return found;
 }
@@ -246,9 +307,9 @@ struct redundancy redundancy_of_code(struct volumes *volumes, const struct code 
 static bool zone_is_host(const struct volume *volume)
 {
     size_t len = strlen(volume->host);
-    if (strncasecmp(volume->facts.zoning.zone, volume->host, len) != 0)
+    if (strncasecmp(volume->zoning.zone, volume->host, len) != 0)
         return false;
-    const char *rest = volume->facts.zoning.zone + len;
+    const char *rest = volume->zoning.zone + len;
     if (*rest != '-')
         return !*rest;
     rest++;
@@ -272,8 +333,8 @@ struct redundancy_outlook redundancy_get_outlook(struct volumes *volumes, unsign
             continue;
 
         outlook.checked &= volume->checked;
-        outlook.one_zone &= !zone || strcmp(zone, volume->facts.zoning.zone) == 0;
-        zone = volume->facts.zoning.zone;
+        outlook.one_zone &= !zone || strcmp(zone, volume->zoning.zone) == 0;
+        zone = volume->zoning.zone;
         outlook.zone_closed |= volumes_keeps_replicas(volume, NULL) &&
                                !zone_accepts(volumes, volume->zone, ACCEPTS_SLOWLY);
 
@@ -302,12 +363,10 @@ uint64_t redundancy_fingerprint(struct volumes *volumes)
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *volume = volumes->list[i];
         const struct subvolume_report *disks = volume->subvolumes;
-        fingerprint = hash_bytes(fingerprint, volume->facts.zoning.zone,
-                                 strlen(volume->facts.zoning.zone) + 1);
+        fingerprint = hash_bytes(fingerprint, volume->zoning.zone, strlen(volume->zoning.zone) + 1);
         for (size_t n = 0; n < volume->subvolume_count; n++)
             if (n == 0 || disks[n].device != disks[0].device)
-                fingerprint =
-                    hash_bytes(fingerprint, (const char *)&disks[n].device, sizeof disks[n].device);
+                fingerprint = hash_disk(fingerprint, disks[n].device, &disks[n].drives);
     }
     (void)pthread_rwlock_unlock(&volumes->lock);
     return fingerprint;
@@ -326,13 +385,13 @@ uint64_t redundancy_sweep_fingerprint(struct volumes *volumes)
 
 /* --- Locations --- */
 
-/* Returns true if a volume other than `volume` has a disk on the file system `device`. */
-static bool is_shared(const struct volumes *volumes, const struct volume *volume, uint64_t device)
+/* Returns true if a volume other than the position's has a disk that fails with this one. */
+static bool is_shared(const struct volumes *volumes, const struct position *position)
 {
     for (size_t i = 0; i < volumes->count; i++) {
         const struct volume *other = volumes->list[i];
-        for (size_t n = 0; other != volume && n < other->subvolume_count; n++)
-            if (other->subvolumes[n].device == device)
+        for (size_t n = 0; other != position->volume && n < other->subvolume_count; n++)
+            if (fails_with(&other->subvolumes[n], position))
                 return true;
     }
     return false;
@@ -358,15 +417,16 @@ struct location_condition redundancy_condition(struct volumes *volumes, const ch
     (void)pthread_rwlock_rdlock(&volumes->lock);
     const struct volume *volume = volumes_by_location(volumes, location, &disk);
     if (volume) {
-        uint64_t device = position_of(volume, disk, false).device;
-        /* It does not matter which file system a replica is on if no other volume uses it. */
+        struct position position = position_of(volume, disk, false);
+        uint64_t device = hash_disk(0, position.device, position.drives);
+        /* It does not matter which disk a replica is on if no other volume uses it. */
         const uint64_t facts[] = {zones_fingerprint(volumes),
                                   volume->zone,
                                   volume_readable(volumes_state_of(volume, disk)),
                                   volumes_keeps_replicas(volume, disk),
                                   disks_is_in_doubt(volume, disk),
-                                  device != 0,
-                                  is_shared(volumes, volume, device) ? device : 0};
+                                  position.device != 0,
+                                  is_shared(volumes, &position) ? device : 0};
 
         uint64_t name = hash_bytes(0, volume->name, volume->name_len);
         condition = (struct location_condition){

@@ -2,7 +2,7 @@
  * These functions measure over how many volumes, disks and zones the replicas of an object are
  * spread. They do their own locking, send no requests, and may be called from any thread.
  *
- * A "disk" is a file system here, so directories of one zone that share a file system are one disk.
+ * Directories that share a drive (drives.h) or a file system count as one "disk" here.
  * Zones are ignored unless every volume has one, because a volume without a zone could be anywhere.
  */
 #ifndef LARDER_MASTER_REDUNDANCY_H
@@ -61,7 +61,7 @@ struct redundancy_outlook redundancy_get_outlook(struct volumes *volumes, unsign
  * cannot hold the code, only its parity limits the result. */
 struct redundancy redundancy_of_code(struct volumes *volumes, const struct code *code);
 
-/* Returns a number that changes if a volume's zone or file systems do. */
+/* Returns a number that changes if a volume's zone, file systems or drives do. */
 uint64_t redundancy_fingerprint(struct volumes *volumes);
 /* Returns a number that changes when the sweep after a disk's replacement ends (disks.h). */
 uint64_t redundancy_sweep_fingerprint(struct volumes *volumes);
@@ -73,7 +73,7 @@ struct location_condition {
     /* If two locations have the same fingerprint, they are on the same volume, and either can stand
      * for the other in an object that has no second replica on that volume. */
     uint64_t fingerprint;
-    uint64_t device;
+    uint64_t device; /* It changes with the location's file system and drives. */
 };
 
 struct location_condition redundancy_condition(struct volumes *volumes, const char *location);

@@ -1,4 +1,5 @@
-/* Chooses replica locations in different zones. placement_offer() follows the same rule. */
+/* Chooses replica locations in different zones and on different drives. placement_offer() follows
+ * the same rule for the zones. */
 #include "master/volumes/placement/spread.h"
 
 #include <assert.h>
@@ -15,6 +16,14 @@ static size_t chosen_in_zone(const struct spread *spread, size_t from, size_t zo
     return count;
 }
 
+static size_t chosen_in_drive_group(const struct spread *spread, size_t group)
+{
+    size_t count = 0;
+    for (size_t i = 0; i < spread->count; i++)
+        count += spread->chosen[i]->drive_group == group;
+    return count;
+}
+
 static bool is_chosen(const struct spread *spread, const struct ranked *location)
 {
     for (size_t i = 0; i < spread->count; i++)
@@ -24,8 +33,8 @@ static bool is_chosen(const struct spread *spread, const struct ranked *location
 }
 
 /* Appends the best remaining location of a zone that is no worse than `worst`, if there is one. The
- * best location fits best, then has the zone that was chosen least often, and then ranks
- * highest. */
+ * best location fits best, then has the zone that was chosen least often, then the drive group
+ * that was chosen least often, and then ranks highest. */
 static void add_best(struct spread *spread, size_t zone, enum spread_fit worst)
 {
     const struct ranked *best = NULL;
@@ -37,6 +46,9 @@ static void add_best(struct spread *spread, size_t zone, enum spread_fit worst)
 
         enum spread_fit fit = spread->fit(spread->arg, location);
         size_t cost = (size_t)fit * SPREAD_MAX + chosen_in_zone(spread, 0, location->zone);
+        cost *= SPREAD_MAX;
+        if (location->drive_group)
+            cost += chosen_in_drive_group(spread, location->drive_group);
         if (fit <= worst && cost < lowest) {
             best = location;
             lowest = cost;

@@ -25,7 +25,8 @@ struct spread {
 };
 
 /* Chooses up to `wanted` locations, which is at most PLACEMENT_BEST_MAX. Each is the first in
- * placement order among those whose zones have been chosen least often. The result is in placement
+ * placement order among those whose zones have been chosen least often. Among those, a
+ * location is preferred if fewer of the chosen ones share its drive. The result is in placement
  * order, except that last resorts come last. */
 void spread_choose(struct spread *spread, size_t wanted);
 

@@ -17,7 +17,7 @@ from shards import Shards, ShardsTest
 from waiting import wait_for, wait_for_log
 
 HOST = socket.gethostname()
-SHARED_DISK = "any two volumes, but not the loss of a drive: several volumes are on one file system"
+SHARED_DISK = "any two volumes, but not the loss of a drive: several volumes are on the same drive"
 # This prefix runs a volume server with a file system of its own, mounted on the next argument.
 OWN_DISK = [*UNSHARE, "-m", "sh", "-c", 'mkdir -p "$0" && mount -t tmpfs none "$0" && exec "$@"']
 
@@ -97,7 +97,7 @@ class SurvivesTest(ShardsTest):
     def test_two_volumes_on_one_file_system_count_as_one_disk(self):
         store = self.start_store(zones=[HOST] * 3, own_disks=(0,))
         survives = self.wait_until_it_survives(store, "any one disk, but not the loss of the machine")
-        self.assertIn("Volumes that share a file system count as one disk.", survives["notes"])
+        self.assertIn("Volumes that share a drive count as one disk.", survives["notes"])
 
     def test_a_host_name_with_an_address_counts_as_another_machine(self):
         store = self.start_store(zones=[HOST, HOST, HOST + "-10.0.0.2"], own_disks=(0, 2))
@@ -109,7 +109,7 @@ class SurvivesTest(ShardsTest):
         survives = self.wait_until_it_survives(store, "any two zones")
         self.assertEqual(survives["disks"], 0)
         finished = store.run_larder("status")
-        self.assertIn("any two zones\n  But these zones share a file system, so they can fail together: "
+        self.assertIn("any two zones\n  But these zones share a drive, so they can fail together: "
                       "objects do not survive the loss of a drive.\n", finished.stdout)
 
     def test_only_available_replicas_count(self):

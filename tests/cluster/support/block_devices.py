@@ -1,4 +1,5 @@
 """Loop devices, and disks that a test can make hang. They need root."""
+import contextlib
 import os
 import pathlib
 import shutil
@@ -21,6 +22,30 @@ def works(*command):
     # A command that leaves a daemon behind would keep a pipe open.
     finished = run_command(*command, exit_status=ANY, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
     return finished.exit_status == 0
+
+
+@contextlib.contextmanager
+def partitioned_drive(image, mount_points):
+    """Makes a loop device with one partition for each mount point, and mounts ext4 on each."""
+    sectors = 64 * 2048  # A partition has 64 MiB.
+    with open(image, "wb") as file:
+        file.truncate(512 * sectors * len(mount_points))
+
+    with contextlib.ExitStack() as cleanups:
+        device = run_command("losetup", "--find", "--show", "--partscan", image).stdout.strip()
+        cleanups.callback(works, "losetup", "--detach", device)
+
+        for number, mount_point in enumerate(mount_points, 1):
+            run_command("addpart", device, str(number), str((number - 1) * sectors), str(sectors))
+            partition = f"{device}p{number}"
+            if not os.path.exists(partition):
+                raise unittest.SkipTest("needs a /dev in which new partitions appear")
+
+            os.makedirs(mount_point, exist_ok=True)
+            run_command("mkfs.ext4", "-q", "-F", partition)
+            run_command("mount", partition, mount_point)
+            cleanups.callback(works, "umount", "--lazy", mount_point)
+        yield
 
 
 class Disk:

@@ -192,7 +192,7 @@ class Zones(ClusterTest):
         store.run_larder("add-volume", "--zone", "A", "--weight", "4T", own_zone)
         store.run_larder("add-volume", "--zone", "b", own_weight)
         store.run_larder("add-volume", "--zone", "b", plain)
-        self.assertIn("a zone of its own", store.run_larder("add-volume", "--zone", "", plain).stdout)
+        self.assertIn("its default zone", store.run_larder("add-volume", "--zone", "", plain).stdout)
         expected = {own_zone: ("a", 4), own_weight: ("b", 0.488281), plain: ("", 1)}
         self.assertEqual(zones_and_weights(store), expected)
 

@@ -75,7 +75,8 @@ static void print_disk(const struct listed_volume *volume, const struct listed_d
 static bool has_zones_or_weights(const struct volume_list *volumes)
 {
     for (size_t i = 0; i < volumes->count; i++)
-        if (!zoning_equal(&volumes->items[i].zoning, &(struct zoning){0}))
+        if (*listed_volume_zone(&volumes->items[i]) ||
+            zoning_weight(&volumes->items[i].zoning) != WEIGHT_ONE)
             return true;
     return false;
 }
@@ -85,7 +86,8 @@ static bool has_zones_or_weights(const struct volume_list *volumes)
 static void print_weight_and_zone(const struct listed_volume *volume)
 {
     char weight[WEIGHT_TEXT];
-    say(" %-8s %s", zoning_weight_text(&volume->zoning, weight), or_dash(volume->zoning.zone));
+    say(" %-8s %s", zoning_weight_text(&volume->zoning, weight),
+        or_dash(listed_volume_zone(volume)));
 }
 
 /* The master reports "plain" also for a volume that has not responded since the master started. */

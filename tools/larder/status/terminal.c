@@ -96,7 +96,7 @@ static void measure(void *arg, const char *machine, bool first UNUSED,
                     const struct listed_volume *volume)
 {
     struct table *table = arg;
-    const char *zone = volume->zoning.zone;
+    const char *zone = listed_volume_zone(volume);
     widen(&table->place_width, 2 + (int)text_characters(directory_of(volume)));
     widen(&table->name_width,
           (int)text_characters(volume_shown_name(volume->name, volume->address)));
@@ -176,7 +176,7 @@ static void print_volume(void *arg, const char *machine, bool first,
                          const struct listed_volume *volume)
 {
     struct table *table = arg;
-    const char *zone = volume->zoning.zone;
+    const char *zone = listed_volume_zone(volume);
     if (first)
         say("%s\n", machine);
 

@@ -28,7 +28,8 @@ static const char full_report[] =
     "\"fragments\"],\"zone\":\"east\",\"weight_millionths\":500000,\"host\":\"a\",\"dir\":\"/d\","
     "\"version\":\"1.3.0\",\"subvolumes\":{\"\":{\"state\":\"read-only\",\"free\":1,\"total\":9,"
     "\"errors\":3,\"quarantined\":4,\"attributes\":false,\"slow\":true,\"stalled_ms\":5,"
-    "\"stamps\":[6,7,8],\"id\":\"cd\",\"device\":\"fedcba9876543210\",\"used\":2,\"usable\":0,"
+    "\"stamps\":[6,7,8],\"id\":\"cd\",\"device\":\"fedcba9876543210\",\"drives\":[4,5],"
+    "\"used\":2,\"usable\":0,"
     "\"owner\":\"ours\",\"heard\":true},\"sv00\":{\"state\":\"missing\",\"free\":0,\"total\":0,"
     "\"errors\":0,\"quarantined\":0,\"id\":\"\",\"device\":\"0\",\"used\":0,\"usable\":0,"
     "\"owner\":\"\",\"other\":\"theirs\",\"heard\":false}},\"state\":\"read-only\",\"free\":1,"
@@ -63,6 +64,7 @@ START_TEST(json_members_fill_the_struct)
     ck_assert(own_directory->has_owners);
     ck_assert(own_directory->no_attributes);
     ck_assert_uint_eq(own_directory->device, 0xfedcba9876543210);
+    ck_assert_uint_eq(own_directory->drives.count, 2);
     ck_assert_uint_eq(own_directory->stamps.first, 7); /* This is the middle number of "stamps". */
     ck_assert_uint_eq(own_directory->usable, 0);
     ck_assert_int_eq(volume_health_disk(&health, "sv00")->state, SUBVOLUME_MISSING);

@@ -114,7 +114,8 @@ static bool keeps_fragments(const struct volume_choice *choice, const struct lis
 
 static bool share_zone(const struct listed_volume *a, const struct listed_volume *b)
 {
-    return a == b || (*a->zoning.zone && !strcmp(a->zoning.zone, b->zoning.zone));
+    const char *zone = listed_volume_zone(a);
+    return a == b || (*zone && !strcmp(zone, listed_volume_zone(b)));
 }
 
 /* Counts, for each zone, the volumes that would keep fragments without `choice`, or all volumes if

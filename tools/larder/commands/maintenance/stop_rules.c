@@ -21,10 +21,10 @@ bool stop_rules_is_in_use(const struct volume_choice *machine)
 static bool survives_loss(const struct status_survives *survives,
                           const struct volume_choice *machine, int64_t more)
 {
-    const char *zone = machine->items[0].entry->zoning.zone;
+    const char *zone = listed_volume_zone(machine->items[0].entry);
     bool is_in_one_zone = *zone != '\0';
     for (size_t i = 1; i < machine->count; i++)
-        is_in_one_zone &= strcmp(machine->items[i].entry->zoning.zone, zone) == 0;
+        is_in_one_zone &= strcmp(listed_volume_zone(machine->items[i].entry), zone) == 0;
 
     /* A machine that lies in one zone costs at most that zone, and each other volume one more. */
     if (is_in_one_zone && survives->zones > more)
