@@ -105,6 +105,24 @@ class OneMachine(JobsTest):
                 {VERIFY}
                 run_night --no-deletion"""))
 
+    def test_a_backup_from_before_two_disks_were_replaced_is_restored(self):
+        self.run_isolated(
+            self.new_store("store1", disks=3, settings=["listen=0.0.0.0"]),
+            on("store1", f"""
+                larder backup backup
+                fill
+
+                # The first disk has the index, so its replacement also rebuilds that.
+                for disk in 2 1; do
+                    {STOP}
+                    plug new$disk /mnt/disk$disk
+                    larder disk replace --yes /mnt/disk$disk/larder
+                done
+
+                says {SERVING} larder restore --yes backup
+                {VERIFY}
+                echo new | larder put new"""))
+
     def test_the_commands_of_the_manual_replace_a_deleted_index(self):
         delete_index = on("store1", f"{STOP}; rm -r {FIRST_DISK}/index")
         self.run_isolated(
