@@ -156,6 +156,16 @@ static void add_policies(const struct account_table *table, struct buf *out)
     json_close_array(out);
 }
 
+/* Adds the names of the removed access keys that the table still remembers. */
+static void add_removed(const struct account_table *table, struct buf *out)
+{
+    json_open_array(out, "removed");
+    for (const struct account_entry *entry = table->first; entry; entry = entry->next)
+        if (!entry->line && !account_text_check_name(entry->name))
+            json_put_text(out, NULL, entry->name);
+    json_close_array(out);
+}
+
 /*
  * Adds the access keys, policies and groups, after merging this master's credentials file into
  * `table`. An access key from a separate file is in force, but is not stored.
@@ -176,6 +186,7 @@ static void add_list(const struct master *master, struct account_table *table, s
     }
     json_close_array(out);
 
+    add_removed(table, out);
     add_policies(table, out);
     add_groups(out, table, NULL);
 }

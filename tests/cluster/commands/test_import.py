@@ -269,16 +269,22 @@ class Import(ImportTest, ShardedS3Test):
         self.run_import()
         self.assertNotIn("Not carried", self.run_import())
 
-        # A policy and tags that were changed in larder stay, until --replace-settings is given.
+        # A policy and tags that were changed in larder stay.
         self.expect(self.s3.delete(self.source_bucket, policy=""), 204)
         self.expect(self.s3.put(self.source_bucket, tagging(b"our"), tagging=""), 200, 204)
-        self.assertEqual(self.run_import().count("use --replace-settings"), 2)
+        output = self.run_import()
+        self.assertRegex(output, "the bucket tags: .*--replace-settings")
+        self.assertRegex(output, "the policy: .*--overwrite-settings")
         self.expect(self.s3.get(self.source_bucket, policy=""), 404)
 
+        # --replace-settings replaces the tags, but does not reopen the bucket.
         self.run_import("--replace-settings")
-        self.assertEqual(json.loads(self.s3.get(self.source_bucket, policy="").body), policy)
+        self.expect(self.s3.get(self.source_bucket, policy=""), 404)
         tags = self.s3.get(self.source_bucket, tagging="")
         self.assertEqual(text(tags, "TagSet/Tag/Value"), "old")
+
+        self.run_import("--overwrite-settings")
+        self.assertEqual(json.loads(self.s3.get(self.source_bucket, policy="").body), policy)
 
     def test_corrupt_bytes_are_not_stored(self):
         self.start_destination()

@@ -284,7 +284,7 @@ class Expiry(TimesTest):
         wait_for("the object expires", lambda: self.s3.head(KEY).status == 404)
 
         # The import removes the rule, and copies the expired KEY again. The user's deletion stands.
-        output = self.run_import("--replace-settings", status=1, copied=1, kept=1)
+        output = self.run_import("--overwrite-settings", status=1, copied=1, kept=1)
         self.assertIn("kept /home/deleted: it was deleted in larder", output)
         self.assert_has_old_time_and_etag()
 

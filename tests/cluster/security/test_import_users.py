@@ -66,6 +66,18 @@ class OneMaster(ImportCase, ClusterTest):
         cluster = self.new_cluster(**self.options("--s3", str(free_port())))
         self.start_source_and_fill_target(cluster.master)
 
+    def test_a_removed_account_is_not_created_again(self):
+        path = export(policies={"app": READING}, **users(ann="app", bob="app", cat="app"),
+                      svcaccts={"of_ann": service("ann"), "of_bob": service("bob")})
+        self.run_import(path)
+        self.accounts(action="remove", access_key="ann")
+        self.accounts(action="remove", access_key="of_bob")
+
+        output = self.run_import(path, status=1)
+
+        self.assertIn("'ann': it was removed from larder", output)
+        self.assert_rights(ann="", of_ann="", bob="r", of_bob="", cat="r")
+
     def test_nobody_gains_a_right(self):
         self.accounts(action="add", access_key="taken", secret_key="another-secret", policies=[])
         too_many = {f"p{number}": READING for number in range(33)}  # A user may have 32 policies.

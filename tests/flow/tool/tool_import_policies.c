@@ -7,6 +7,7 @@
  */
 #include "common/format/xml.h"
 #include "tests/unit/policy_fixture.h"
+#include "tools/larder/import/digest.h"
 #include "tools/larder/import/history.h"
 #include "tools/larder/import/job.h"
 #include "tools/larder/import/policies_only.h"
@@ -27,6 +28,7 @@ struct row {
     /* Each policy is a list of statements, or "" for no policy. */
     const char *source;
     const char *before;
+    const char *imported; /* What the bucket's record says that an import has left, or NULL. */
     bool is_from_aws;
     int source_status;     /* If this is set, reading the source's policy fails with it. */
     int put_status;        /* If this is set, the first change of larder's policy fails with it. */
@@ -35,6 +37,7 @@ struct row {
 
     /* The options. */
     bool replaces_settings;
+    bool overwrites_settings;
     bool is_dry_run;
     bool trusts_source_ip;
 
@@ -51,6 +54,22 @@ static struct buf stored; /* larder's policy. */
 
 FAKE(void, history_begin, struct import_job *job UNUSED)
 {
+}
+
+/* import_and_check() has filled in the record already. */
+FAKE(bool, import_record_load, struct import_record *record UNUSED, struct client *client UNUSED,
+     const char *bucket)
+{
+    ck_assert_str_eq(bucket, "b");
+    return true;
+}
+
+FAKE(bool, import_record_save, struct import_record *record UNUSED, struct client *client UNUSED,
+     const char *bucket)
+{
+    ck_assert_str_eq(bucket, "b");
+    ck_assert(!current.is_dry_run);
+    return true;
 }
 
 /* Serves the policies of both sides. Every other setting of the bucket is absent. */
@@ -112,10 +131,19 @@ static void expect_stored(const char *statements)
                   current.name, buf_text(&stored));
 }
 
+static uint64_t digest_of(const char *statements)
+{
+    SCOPED_BUF policy = BUF_INIT;
+    if (*statements)
+        add_policy(&policy, statements);
+    return import_digest(&policy);
+}
+
 /* Runs an import for the row, and checks larder's policy, the counts and the omissions. */
 static void import_and_check(void (*run)(struct import_job *job), struct row row)
 {
-    struct import import = {.replaces_settings = row.replaces_settings,
+    struct import import = {.replaces_settings = row.replaces_settings || row.overwrites_settings,
+                            .overwrites_settings = row.overwrites_settings,
                             .is_dry_run = row.is_dry_run,
                             .trusts_source_ip = row.trusts_source_ip};
     struct import_job job = {.import = &import,
@@ -126,6 +154,8 @@ static void import_and_check(void (*run)(struct import_job *job), struct row row
     current = row;
     if (*row.before)
         add_policy(&stored, row.before);
+    if (row.imported)
+        import.record.fields[RECORD_POLICY] = digest_of(row.imported);
 
     run(&job);
 
@@ -407,6 +437,56 @@ START_TEST(only_an_untranslated_copy_is_corrected)
 }
 END_TEST
 
+START_TEST(a_change_in_larder_is_undone_only_with_overwrite_settings)
+{
+    static const struct row rows[] = {
+        {.name = "a closed bucket that has only imported objects",
+         .source = ALLOW_READS DENY_WRITES,
+         .imported = ALLOW_READS DENY_UNSIGNED_WRITES,
+         .before = "",
+         .after = "",
+         .is_in_use = true,
+         .has_only_imports = true,
+         .omits = "--overwrite-settings"},
+        {.name = "a Deny that was added in larder",
+         .source = "",
+         .imported = "",
+         .before = DENY_WRITES,
+         .after = DENY_WRITES,
+         .replaces_settings = true,
+         .omits = "--overwrite-settings"},
+        {.name = "a change in both stores",
+         .source = ALLOW_ONE_KEY,
+         .imported = ALLOW_READS,
+         .before = "",
+         .after = "",
+         .replaces_settings = true,
+         .errors = 1},
+        {.name = "a change only at the source",
+         .source = ALLOW_ONE_KEY,
+         .imported = ALLOW_READS,
+         .before = ALLOW_READS,
+         .after = ALLOW_ONE_KEY,
+         .replaces_settings = true},
+        {.name = "the same change in both stores",
+         .source = ALLOW_ONE_KEY,
+         .imported = ALLOW_READS,
+         .before = ALLOW_ONE_KEY,
+         .after = ALLOW_ONE_KEY,
+         .replaces_settings = true},
+        {.name = "a closed bucket that the user wants to reopen",
+         .source = ALLOW_READS,
+         .imported = ALLOW_READS,
+         .before = "",
+         .after = ALLOW_READS,
+         .overwrites_settings = true},
+    };
+
+    FOR_EACH (row, rows)
+        import_and_check(import_everything, *row);
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {
@@ -416,6 +496,7 @@ int main(void)
         the_old_policy_keeps_only_its_denies_if_larder_refuses_the_new_policy,
         an_outage_or_a_malformed_policy_changes_nothing,
         only_an_untranslated_copy_is_corrected,
+        a_change_in_larder_is_undone_only_with_overwrite_settings,
         NULL};
     Suite *suite = suite_create("tool_import_policies");
     suite_case(suite, "import_policies", tests);

@@ -308,6 +308,8 @@ static bool check_options(const struct import_command *command)
         other = "--minio-data";
     else if (import->deletes)
         other = "--delete";
+    else if (import->copies_deleted)
+        other = "--copy-deleted";
     else if (import->overwrites)
         other = "--overwrite";
 
@@ -338,6 +340,8 @@ static int run(void *arg, char *const *args, int count)
     interrupt_watch();
 
     struct import *import = &command->import;
+    import->client = client;
+    import->replaces_settings |= import->overwrites_settings;
     bool ok = true;
     if (command->minio_data.count) {
         import->drives = drives_open(&command->minio_data);
@@ -400,9 +404,14 @@ int import_run(int argc, char **argv)
         {"dry-run", 'n', OPTION_FLAG, &import->is_dry_run, 0, 0, NULL, NULL,
          "print what would be done, and change nothing"},
         {"overwrite", 0, OPTION_FLAG, &import->overwrites, 0, 0, NULL, NULL,
-         "also replace objects that were changed in larder"},
+         "also replace objects that were changed or deleted in larder"},
+        {"copy-deleted", 0, OPTION_FLAG, &import->copies_deleted, 0, 0, NULL, NULL,
+         "also copy objects and buckets that were deleted in larder"},
         {"replace-settings", 0, OPTION_FLAG, &import->replaces_settings, 0, 0, NULL, NULL,
          "also replace or remove bucket settings that differ"},
+        {"overwrite-settings", 0, OPTION_FLAG, &import->overwrites_settings, 0, 0, NULL, NULL,
+         "like --replace-settings, but also undo changes to policies and lifecycle rules that were "
+         "made in larder after an import"},
         {"bucket-policies-only", 0, OPTION_FLAG, &import->is_policies_only, 0, 0, NULL, NULL,
          "only copy the bucket policies; change no object, and create no bucket"},
         {"delete", 0, OPTION_FLAG, &import->deletes, 0, 0, NULL, NULL,

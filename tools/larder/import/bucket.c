@@ -5,6 +5,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/base/loop.h"
 #include "common/format/lifecycle/rules.h"
 #include "common/format/network/url.h"
 #include "common/format/xml.h"
@@ -16,6 +17,7 @@
 #include "tools/larder/import/page.h"
 #include "tools/larder/import/remote.h"
 #include "tools/larder/import/settings.h"
+#include "tools/larder/terminal/interrupt.h"
 #include "tools/larder/terminal/workers.h"
 
 typedef void entry_handler(struct import_job *job, const struct import_page_entry *entry);
@@ -335,6 +337,23 @@ static bool survey(struct import_job *job, uint64_t *bytes)
     return is_permitted && !listing.has_failed && !import_is_stopping(job->import);
 }
 
+/* Returns whether larder's bucket, which is missing, may be created. */
+static bool check_not_deleted(struct import_job *job)
+{
+    struct import *import = job->import;
+    bool was_deleted = import->record.fields[RECORD_NEWEST_MS] != 0;
+    if (was_deleted && !import->overwrites && !import->copies_deleted) {
+        import_print(job, "kept", "", ": the bucket was deleted in larder");
+        import->counts[COUNT_KEPT]++;
+        return false;
+    }
+
+    /* The record describes the former bucket. */
+    for (enum record_field field = 0; field < RECORD_NUMBER; field++)
+        import_record_set(&import->record, field, 0);
+    return true;
+}
+
 /* Creates larder's bucket if it is missing, and sets `was_empty`. */
 static bool prepare_bucket(struct import_job *job)
 {
@@ -351,6 +370,8 @@ static bool prepare_bucket(struct import_job *job)
     job->was_empty = true;
     if (larder->http != 404)
         return import_fail(job, "create", "", larder);
+    if (!check_not_deleted(job))
+        return false;
     if (job->import->is_dry_run || remote_send(larder, &create))
         return true;
     return import_fail(job, "create", "", larder);
@@ -431,12 +452,27 @@ static bool lacks_history(struct import_job *job)
     return is_current && !listing.has_failed;
 }
 
+/* Waits until the second of the newest object is over. Most stores report only whole seconds, and
+ * the record must not cover an object that is written after the listings were compared. */
+static void await_next_second(const struct import *import)
+{
+    uint64_t end_ms = (import->newest_ms / 1000 + 1) * 1000, now_ms = loop_wall_ms();
+    if (!import->is_dry_run && now_ms < end_ms && end_ms - now_ms <= 1000)
+        interrupt_sleep(end_ms - now_ms);
+}
+
+/* Returns how many objects so far may not have arrived. */
+static uint64_t count_doubts(const struct import *import)
+{
+    return import->counts[COUNT_ERRORS] + import->counts[COUNT_DIFFERENT];
+}
+
 /* Compares the listings, and notes whether larder's bucket has data of its own. `own_objects` is
  * the result of count_own_objects() before the bucket's import. */
 static void compare_contents(struct import_job *job, uint64_t own_objects)
 {
     struct import *import = job->import;
-    uint64_t doubts = import->counts[COUNT_ERRORS] + import->counts[COUNT_DIFFERENT];
+    uint64_t doubts = count_doubts(import);
 
     output_transient("comparing the listings");
     if (!(import->is_dry_run && job->was_empty))
@@ -445,17 +481,17 @@ static void compare_contents(struct import_job *job, uint64_t own_objects)
     job->has_only_imports = count_own_objects(import) == own_objects;
 
     /* The source's lifecycle rules would also delete what the comparison has not seen. */
-    bool is_complete = import->counts[COUNT_ERRORS] + import->counts[COUNT_DIFFERENT] == doubts;
+    bool is_complete = count_doubts(import) == doubts;
     bool may_get_rules = !job->was_empty && !import->replaces_settings && !job->rules.larder;
     job->has_nothing_to_lose =
         may_get_rules && job->has_only_imports && is_complete && lacks_history(job);
 }
 
-static void copy_bucket(struct import_job *job, const char *bucket)
+static void copy_bucket(struct import_job *job)
 {
     struct import *import = job->import;
+    const char *bucket = job->bucket;
     uint64_t bytes = 0, own_objects = count_own_objects(import);
-    job->bucket = bucket;
     job->has_only_imports = job->has_checked_permissions = job->lacks_versioning = false;
     buf_clear(&job->settings);
     history_begin(job);
@@ -471,6 +507,10 @@ static void copy_bucket(struct import_job *job, const char *bucket)
             give_up(job);
     }
 
+    /* A finished import leaves a time in the record, even if the bucket is empty. */
+    uint64_t doubts = count_doubts(import), recorded_ms = import->record.fields[RECORD_NEWEST_MS];
+    import->newest_ms = recorded_ms ? recorded_ms : 1;
+
     import->progress = progress_new_bytes(bucket, bytes);
     run_pass(job, copy_objects);
     progress_free(import->progress);
@@ -482,7 +522,11 @@ static void copy_bucket(struct import_job *job, const char *bucket)
         run_pass(job, copy_hidden_objects);
     import->may_miss_objects |= import->drives && !drives_are_enough(import->drives);
 
+    await_next_second(import);
     compare_contents(job, own_objects);
+    if (count_doubts(import) == doubts && !import->may_miss_objects && !import_is_stopping(import))
+        import_record_set(&import->record, RECORD_NEWEST_MS, import->newest_ms);
+
     history_end(job);
     (void)import_settings(job, AFTER_OBJECTS);
     buf_addf(&import->buckets, "  /%s/%s\n", bucket, buf_text(&job->settings));
@@ -491,7 +535,12 @@ static void copy_bucket(struct import_job *job, const char *bucket)
 
 void import_bucket(struct import_job *job, const char *bucket)
 {
-    copy_bucket(job, bucket);
+    job->bucket = bucket;
+    if (import_is_stopping(job->import) || !import_load_record(job))
+        return;
+
+    copy_bucket(job);
+    import_save_record(job);
 
     lifecycle_free(job->rules.source);
     lifecycle_free(job->rules.larder);

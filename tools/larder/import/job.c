@@ -12,6 +12,23 @@ bool import_is_stopping(const struct import *import)
     return import->has_given_up || interrupt_seen();
 }
 
+bool import_load_record(struct import_job *job)
+{
+    struct import *import = job->import;
+    bool ok = import_record_load(&import->record, import->client, job->bucket);
+    import->counts[COUNT_ERRORS] += !ok;
+    return ok;
+}
+
+void import_save_record(struct import_job *job)
+{
+    struct import *import = job->import;
+    if (import->is_dry_run || interrupt_seen())
+        return;
+    if (!import_record_save(&import->record, import->client, job->bucket))
+        import->counts[COUNT_ERRORS]++;
+}
+
 static const char *name_of(struct buf *name, const struct import_job *job, const char *key)
 {
     buf_addf(name, "/%s/", job->bucket);
@@ -107,7 +124,7 @@ static bool report_policies(const struct import *import)
                  "");
     progress_row(LABEL_WIDTH, "unchanged", counts[COUNT_UNCHANGED], "");
     progress_row(LABEL_WIDTH, "kept", counts[COUNT_KEPT],
-                 "to replace one, name its bucket and add --replace-settings");
+                 "to replace one, name its bucket and add --overwrite-settings");
     progress_row(LABEL_WIDTH, "not checked", counts[COUNT_UNCHECKED_POLICIES],
                  "if one was imported, remove or rewrite it with an S3 client");
     progress_row(LABEL_WIDTH, "errors", counts[COUNT_ERRORS], "see the messages above");
@@ -142,7 +159,7 @@ bool import_report(const struct import *import)
                  "only their tags or locks");
     progress_row(LABEL_WIDTH, "unchanged", counts[COUNT_UNCHANGED], "");
     progress_row(LABEL_WIDTH, "kept", counts[COUNT_KEPT],
-                 "changed in larder; --overwrite replaces them");
+                 "changed or deleted in larder; see --overwrite and --copy-deleted");
     progress_row(LABEL_WIDTH, "expired", counts[COUNT_EXPIRED],
                  "by the lifecycle rules of both stores");
     progress_row(LABEL_WIDTH, import->is_dry_run ? "to delete" : "deleted", counts[COUNT_DELETED],

@@ -4,6 +4,7 @@
 
 #include <stdatomic.h>
 
+#include "tools/larder/import/record.h"
 #include "tools/larder/import/remote.h"
 #include "tools/larder/terminal/output.h"
 
@@ -35,7 +36,7 @@ struct import {
     unsigned jobs;
     /* These are the command's options. */
     bool is_dry_run, overwrites, replaces_settings, deletes, ignores_etags, leaves_locked;
-    bool is_policies_only;
+    bool is_policies_only, copies_deleted, overwrites_settings;
     bool trusts_source_ip; /* larder sees the same client addresses as the source did. */
     bool is_from_minio;
     bool has_read_source;      /* The source has accepted the access key. */
@@ -45,6 +46,11 @@ struct import {
     struct buf buckets;        /* The imported buckets and their settings, as lines. */
     struct buf locked_buckets; /* The buckets that may have object lock, each with a comma. */
     struct buf omissions;      /* What was not carried, as lines. Only the main thread uses it. */
+    struct client *client;     /* Reaches larder's master. Only the main thread uses it. */
+    /* The current bucket's record, which does not change while the workers run, and the time of the
+     * newest object that they have seen in that bucket. */
+    struct import_record record;
+    _Atomic uint64_t newest_ms;
     _Atomic uint64_t counts[IMPORT_COUNTS];
     _Atomic unsigned outages; /* The failures in a row that were not specific to an object. */
     _Atomic bool has_given_up;
@@ -83,6 +89,11 @@ struct import_job {
 bool import_is_stopping(const struct import *import) MUST_CHECK;
 /* Prints the summary, and returns whether every object, or every policy, has arrived. */
 bool import_report(const struct import *import) MUST_CHECK;
+
+/* These load and save the record of the job's bucket, and report a failure. A dry run saves
+ * nothing, and neither does an interrupted one. */
+bool import_load_record(struct import_job *job) MUST_CHECK;
+void import_save_record(struct import_job *job);
 
 /* Prints "WHAT /BUCKET/KEY" and `more` as a line of standard output. */
 void import_print(const struct import_job *job, const char *what, const char *key,

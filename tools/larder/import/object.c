@@ -26,7 +26,7 @@ enum relation {
     UP_TO_DATE,
     OUTDATED, /* The copy is missing, or only the original has changed. */
     EXPIRED,  /* The rules of both stores expire the original, and larder has done so already. */
-    CHANGED_IN_LARDER
+    CHANGED_IN_LARDER /* This includes a deletion. */
 };
 
 struct pair {
@@ -52,10 +52,16 @@ static struct remote *relate(struct pair *pair)
     bool is_rewritten = description_is_rewritten(original, copy);
     bool looks_same = copy->exists && !is_rewritten && description_matches(original, copy);
 
+    /* Without versioning, a deletion leaves no trace. But an earlier import has copied every object
+     * that its record covers. */
+    bool is_absent = !copy->exists && !copy->has_delete_marker;
+    bool was_deleted =
+        is_absent && import_record_covers(&pair->order.job->import->record, original->modified_ms);
+
     pair->relation = CHANGED_IN_LARDER;
     if (!original->exists) {
         pair->relation = NOT_AT_SOURCE;
-    } else if (copy->has_delete_marker && pair->expiry == EXPIRY_DUE) {
+    } else if ((copy->has_delete_marker || was_deleted) && pair->expiry == EXPIRY_DUE) {
         /* The marker's stamp is not consulted, because a rebuild of the index loses it. */
         pair->relation = EXPIRED;
     } else if (copy->has_delete_marker && !strcmp(copy->stamp, IMPORT_STAMP_EXPIRED)) {
@@ -63,7 +69,7 @@ static struct remote *relate(struct pair *pair)
     } else if ((stamp_matches_original(copy, original) && !is_rewritten) ||
                (looks_same && !strcmp(original->etag, copy->etag))) {
         pair->relation = UP_TO_DATE;
-    } else if (stamp_matches_copy(copy, original) || (!copy->exists && !copy->has_delete_marker)) {
+    } else if (stamp_matches_copy(copy, original) || (is_absent && !was_deleted)) {
         pair->relation = OUTDATED;
     } else if (looks_same && !transfer_knows_md5(&pair->order)) {
         /* Compare the bytes, because the copy may have lost its stamp in a rebuild of the index. */
@@ -344,6 +350,24 @@ static void report_difference(struct import_job *job, const struct pair *pair)
     job->import->counts[COUNT_DIFFERENT]++;
 }
 
+/* Returns whether the user has asked to undo what has happened to the copy in larder. */
+static bool may_undo(const struct import *import, const struct pair *pair)
+{
+    return import->overwrites || (import->copies_deleted && !pair->copy.exists);
+}
+
+/* Raises the import's `newest_ms`. A time in the future would make later objects look deleted. */
+static void note_time(struct import *import, uint64_t modified_ms)
+{
+    if (modified_ms > loop_wall_ms() + CLOCK_SKEW_MS)
+        return;
+
+    uint64_t newest_ms = import->newest_ms;
+    while (newest_ms < modified_ms &&
+           !atomic_compare_exchange_weak(&import->newest_ms, &newest_ms, modified_ms))
+        continue;
+}
+
 /* Returns whether the copy has, or is about to get, a time by which larder expires it too early. */
 static bool expires_prematurely(const struct import_job *job, const struct pair *pair)
 {
@@ -351,7 +375,7 @@ static bool expires_prematurely(const struct import_job *job, const struct pair 
         return false;
     if (pair->relation == UP_TO_DATE)
         return pair->copy.has_kept_time;
-    return pair->relation == OUTDATED || job->import->overwrites;
+    return pair->relation == OUTDATED || may_undo(job->import, pair);
 }
 
 /* Ends the whole import. Only the first thread that gets here prints the error. */
@@ -365,10 +389,13 @@ static void stop_for_rule(struct import_job *job, const struct pair *pair)
     key_encode(&key, pair->entry->key, strlen(pair->entry->key));
     job->import->counts[COUNT_ERRORS]++;
 
-    /* With --replace-settings, larder's rules remain only if the source's could not be read. */
+    /* With --replace-settings, larder's rules remain only if they were changed after an import, or
+     * if the source's could not be read. */
     const char *alternative =
         job->import->replaces_settings
-            ? ", or use an access key that may read the source's rules"
+            ? ". To take the source's rules instead, add --overwrite-settings, and use an access "
+              "key that "
+              "may read them"
             : ". If the bucket has no objects of your own, you can instead add --replace-settings "
               "to take the source's rules";
     output_error("the import has stopped, because larder's lifecycle rule %s would delete /%s/%s "
@@ -390,6 +417,7 @@ static struct remote *try_copy(struct import_job *job, struct pair *pair)
         return NULL;
     }
 
+    note_time(job->import, pair->original.modified_ms);
     if (expires_prematurely(job, pair)) {
         stop_for_rule(job, pair);
     } else if (pair->relation == EXPIRED) {
@@ -397,7 +425,7 @@ static struct remote *try_copy(struct import_job *job, struct pair *pair)
     } else if (pair->relation == UP_TO_DATE) {
         job->import->counts[COUNT_UNCHANGED]++;
         job->import->counts[COUNT_NEW_TIME] += *pair->copy.stamp && !pair->copy.has_kept_time;
-    } else if (pair->relation == CHANGED_IN_LARDER && !job->import->overwrites) {
+    } else if (pair->relation == CHANGED_IN_LARDER && !may_undo(job->import, pair)) {
         import_print(job, "kept", pair->entry->key,
                      pair->copy.exists
                          ? ": it was written in larder, or imported from another URL, and differs"

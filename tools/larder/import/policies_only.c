@@ -27,17 +27,20 @@ static void replace_policy(struct import_job *job, const struct buf *wanted,
     say("  old: %s\n  new: %s\n", present->len ? buf_text(present) : "none",
         wanted->len ? buf_text(wanted) : "none");
     import->counts[COUNT_UPDATED]++;
+    import_record_set(&import->record, RECORD_POLICY, import_digest(wanted));
 }
 
 /* Replaces larder's policy with the translation of `original` if it is still the untranslated copy
  * that release 1.3.0 made. Any other policy is kept unless --replace-settings is given, because
- * someone may have changed or removed it to close the bucket. */
+ * someone may have changed or removed it to close the bucket. If the record shows such a change, it
+ * takes --overwrite-settings. */
 static void correct_policy(struct import_job *job, struct buf *original, const struct buf *present)
 {
     struct import *import = job->import;
     SCOPED_BUF wanted = BUF_INIT;
     bool may_replace =
         import->replaces_settings || import_digest(present) == import_digest(original);
+    may_replace &= !import_keeps_change(import, RECORD_POLICY, present);
     if (original->len)
         history_begin(job); /* The differences from MinIO depend on object lock. */
 
@@ -52,6 +55,7 @@ static void correct_policy(struct import_job *job, struct buf *original, const s
 
     if (import_digest(present) == import_digest(&wanted)) {
         import->counts[COUNT_UNCHANGED]++;
+        import_record_set(&import->record, RECORD_POLICY, import_digest(present));
         if (!may_replace) /* The translation above was silent, so report its differences now. */
             (void)import_translate_policy(job, original, true);
     } else if (may_replace) {
@@ -72,7 +76,7 @@ void import_policy(struct import_job *job, const char *bucket)
 {
     SCOPED_BUF original = BUF_INIT, present = BUF_INIT;
     job->bucket = bucket;
-    if (import_is_stopping(job->import))
+    if (import_is_stopping(job->import) || !import_load_record(job))
         return;
 
     if (!import_fetch_policy(job, &job->source, &original))
@@ -83,6 +87,8 @@ void import_policy(struct import_job *job, const char *bucket)
         import_print(job, "skipped", "", ": larder has no such bucket");
     else
         (void)import_fail(job, "read larder's policy of", "", &job->larder);
+
+    import_save_record(job);
 }
 
 void import_report_unchecked_policy(struct import_job *job, const char *bucket)

@@ -1,6 +1,8 @@
 /*
  * Copies the settings of a bucket; see settings.h. A setting has no stamp, so a difference could
  * have arisen on either side. larder's setting therefore stays, unless the user asks to replace it.
+ * The bucket's record shows whether a GUARDED setting was changed in larder. Replacing such a
+ * change could reopen the bucket or delete its objects, so that needs --overwrite-settings.
  */
 #include "tools/larder/import/settings.h"
 
@@ -110,7 +112,7 @@ static void report_translation(struct import_job *job, struct policy_translation
         "could not copy the whole policy of /%s/: it depends on aws:SourceIp, and behind a proxy "
         "larder may see the proxy's address for every client. Name any proxy in larder's "
         "--trusted-proxy, and then run 'larder import --bucket-policies-only --replace-settings "
-        "--trust-source-ip %s %s'. That also undoes any change to this policy in larder, so skip "
+        "--trust-source-ip %s %s'. That can undo a change to this policy in larder, so skip "
         "it if you have closed the bucket. Give --trust-source-ip to any later import too",
         job->bucket, job->source.endpoint.url, job->bucket);
 }
@@ -209,6 +211,54 @@ static bool fetch(struct import_job *job, struct remote *remote, const struct se
     return true;
 }
 
+/* --- Changes in larder --- */
+
+static enum record_field field_of(const struct setting *guarded)
+{
+    return guarded->root ? RECORD_LIFECYCLE : RECORD_POLICY;
+}
+
+/* Records that the import leaves larder with this document, which may be empty. */
+static void remember(struct import_job *job, const struct setting *setting,
+                     const struct buf *document)
+{
+    if (setting->treatment == GUARDED)
+        import_record_set(&job->import->record, field_of(setting), import_digest(document));
+}
+
+bool import_keeps_change(const struct import *import, enum record_field setting,
+                         const struct buf *present)
+{
+    return import_record_differs(&import->record, setting, import_digest(present)) &&
+           !import->overwrites_settings;
+}
+
+static bool keeps_change(const struct import_job *job, const struct setting *setting,
+                         const struct buf *present)
+{
+    return setting->treatment == GUARDED &&
+           import_keeps_change(job->import, field_of(setting), present);
+}
+
+/* Reports a setting that stays as it was changed in larder. That is an error if the source's has
+ * changed too, and the user has asked for it. */
+static void report_change(struct import_job *job, const struct setting *setting,
+                          const struct buf *wanted)
+{
+    struct import *import = job->import;
+    if (!import->replaces_settings ||
+        !import_record_differs(&import->record, field_of(setting), import_digest(wanted))) {
+        import_omit(job, setting->title,
+                    "larder has changes of its own; --overwrite-settings undoes them");
+        return;
+    }
+
+    import->counts[COUNT_ERRORS]++;
+    output_error("could not copy %s of /%s/, because both stores have changes since the last "
+                 "import. Make the two equal, or add --overwrite-settings to take the source's",
+                 setting->title, job->bucket);
+}
+
 /* --- Copying --- */
 
 /* Returns whether the document is a policy that has a Deny. */
@@ -260,14 +310,18 @@ static bool report_refused_policy(struct import_job *job, const struct setting *
         return ok;
     if (!remove_grants(job, setting, present))
         return import_fail(job, "remove the earlier policy of", "", &job->larder);
+    import_record_set(&job->import->record, RECORD_POLICY, 0);
     import_omit(job, setting->title,
                 "larder's earlier policy was removed, except for any Deny, as it may allow more");
     return ok;
 }
 
-/* Names a setting in the summary, and returns true. A policy can be applied twice in a run. */
-static bool note(struct import_job *job, const struct setting *setting)
+/* Notes that larder has the source's document, for the record and the summary, and returns true. A
+ * policy can be applied twice in a run. */
+static bool note(struct import_job *job, const struct setting *setting, const struct buf *document)
 {
+    remember(job, setting, document);
+
     const char *name = setting->title + (strncmp(setting->title, "the ", 4) ? 0 : 4);
     if (!strstr(buf_text(&job->settings), name))
         buf_addf(&job->settings, "%s%s", job->settings.len ? ", " : " with ", name);
@@ -285,7 +339,7 @@ static bool apply(struct import_job *job, const struct setting *setting, const s
         .method = "PUT", .bucket = job->bucket, .query = setting->query, .body = wanted};
     bool replaces = job->import->replaces_settings;
     if (present->len && import_digest(present) == import_digest(wanted))
-        return note(job, setting);
+        return note(job, setting, wanted);
 
     /* Versioning that has never been enabled is simply copied, so larder's must be suspended. */
     if (setting->adapt == adapt_versioning && present->len && !replaces)
@@ -302,7 +356,7 @@ static bool apply(struct import_job *job, const struct setting *setting, const s
     else if (job->import->is_dry_run)
         say("would set %s of /%s/\n", setting->title, job->bucket);
     else if (remote_send(&job->larder, &request))
-        return note(job, setting);
+        return note(job, setting, wanted);
     else if (setting->root)
         return report(job, setting, &job->larder);
     else
@@ -317,6 +371,12 @@ static bool is_supported(const struct remote *source, const struct setting *sett
     return source->http != 405 && source->http != 501 &&
            !strstr(buf_text(&source->body), "<ListBucketResult") &&
            !(source->endpoint.is_minio && !strcmp(setting->query, "cors="));
+}
+
+static void note_removal(struct import_job *job, const struct setting *setting, const char *more)
+{
+    remember(job, setting, &(struct buf)BUF_INIT);
+    say("removed %s of /%s/%s\n", setting->title, job->bucket, more);
 }
 
 /* Handles a setting that only larder's bucket has, perhaps from an earlier run. */
@@ -345,7 +405,7 @@ static bool withdraw(struct import_job *job, const struct setting *setting)
     else if (!remote_send(&job->larder, &request))
         return import_fail(job, "remove a setting of", "", &job->larder);
     else
-        say("removed %s of /%s/\n", setting->title, job->bucket);
+        note_removal(job, setting, "");
     return true;
 }
 
@@ -386,10 +446,19 @@ static bool copy_setting(struct import_job *job, const struct setting *setting,
 
     if (!fetch(job, &job->larder, setting, &present))
         return report(job, setting, &job->larder);
+    if (!is_known)
+        return true;
+
+    if (keeps_change(job, setting, &present) && import_digest(&present) != import_digest(&wanted)) {
+        report_change(job, setting, &wanted);
+        return true;
+    }
     if (wanted.len)
         return apply(job, setting, &wanted, &present);
-    if (present.len && is_known)
+    if (present.len)
         return withdraw(job, setting);
+
+    remember(job, setting, &wanted);
     return true;
 }
 
@@ -412,6 +481,8 @@ bool import_replace_denying_policy(struct import_job *job)
         return true;
 
     if (!fetch(job, &job->larder, setting, &present) || !present.len)
+        return true;
+    if (keeps_change(job, setting, &present))
         return true;
     if (!fetch(job, &job->source, setting, &wanted))
         return true;
@@ -466,6 +537,7 @@ bool import_prepare_rules(struct import_job *job)
 {
     const struct remote_request removal = {
         .method = "DELETE", .bucket = job->bucket, .query = "lifecycle="};
+    const struct setting *setting = setting_named("lifecycle=");
     struct import_rules *rules = &job->rules;
     SCOPED_BUF present = BUF_INIT, wanted = BUF_INIT;
     if (!fetch_rules(job, &job->larder, &present, &rules->larder))
@@ -477,16 +549,26 @@ bool import_prepare_rules(struct import_job *job)
     bool is_read = fetch_rules(job, &job->source, &wanted, &rules->source);
     if (!is_read && remote_failed_temporarily(&job->source))
         return import_fail(job, "read the lifecycle rules of", "", &job->source);
-    bool is_known = is_read && is_supported(&job->source, setting_named("lifecycle="));
+    bool is_known = is_read && is_supported(&job->source, setting);
     if (!job->import->replaces_settings || !is_known ||
         (wanted.len && import_digest(&present) == import_digest(&wanted)))
         return true;
 
+    /* The record has the digest of the whole document, and `present` has only its rules. */
+    SCOPED_BUF document = BUF_INIT;
+    if (!fetch(job, &job->larder, setting, &document))
+        return import_fail(job, "read larder's lifecycle rules of", "", &job->larder);
+    if (keeps_change(job, setting, &document))
+        return true;
+
+    /* If the import is interrupted, the next one must not take this removal for a user's. */
+    import_record_set(&job->import->record, RECORD_LIFECYCLE, 0);
+    import_save_record(job);
+
     if (!job->import->is_dry_run && !remote_send(&job->larder, &removal))
         return import_fail(job, "remove the earlier lifecycle rules of", "", &job->larder);
     if (!job->import->is_dry_run)
-        say("removed the lifecycle rules of /%s/%s\n", job->bucket,
-            wanted.len ? "; it gets the source's after its objects" : "");
+        note_removal(job, setting, wanted.len ? "; it gets the source's after its objects" : "");
 
     lifecycle_free(rules->larder);
     rules->larder = NULL;

@@ -4,7 +4,10 @@
 
 #include <stdbool.h>
 
+#include "tools/larder/import/record.h"
+
 struct buf;
+struct import;
 struct import_job;
 struct remote;
 
@@ -28,6 +31,11 @@ bool import_check_versioning(struct import_job *job);
 /* With --replace-settings, removes larder's quota if the source's can replace it after the objects.
  * Returns whether it has done so. */
 bool import_lift_quota(struct import_job *job);
+
+/* Returns whether larder's document, which may be empty, was changed after an import, and the user
+ * has not asked to undo that. */
+bool import_keeps_change(const struct import *import, enum record_field setting,
+                         const struct buf *present);
 
 /* Reads the bucket's policy into `out`, which stays empty if the bucket has none. Returns false for
  * a missing bucket, for a store that has no policies, and if the request fails. */

@@ -515,8 +515,14 @@ static const struct json *find_account(const struct run *run, const char *name)
     return json_find(json_member(run->store, "accounts"), "access_key", name);
 }
 
+/* Returns whether larder may get this account. One that was removed from it would work again with
+ * its old secret key. */
 static bool check_credentials(struct step *step, const struct json *entry)
 {
+    if (json_has_text(json_member(step->run->store, "removed"), step->name))
+        return refuse(step, "it was removed from larder. If it is needed again, create it with "
+                            "'larder key add'. Otherwise, remove it from MinIO too");
+
     const char *fault = account_text_check_name(step->name);
     if (strcmp(step->name, ANONYMOUS) == 0)
         fault = "larder reserves this name for requests without a signature";
@@ -761,8 +767,8 @@ static void import_entry(void *arg, const char *name, const struct json *entry)
              buf_text(&step->why));
     else if (ok && step->restriction.len)
         NOTE(run, output_error,
-             "the %s '%s' gets no rights: %s. If it needs any, change that in MinIO, "
-             "remove the account from larder, and import a new export",
+             "the %s '%s' gets no rights: %s. If it needs any, use 'larder key add NAME --update "
+             "--policy LIST'",
              step->kind, name, buf_text(&step->restriction));
 
     step->skipped += !ok;
