@@ -7,6 +7,7 @@
 #include <ctype.h>
 #include <limits.h>
 #include <stdio.h>
+#include <string.h>
 
 #include "common/base/text.h"
 
@@ -72,6 +73,12 @@ static const struct unit *find_unit(const struct unit *next, const char *word, s
 static bool may_mean_months(const char *word, size_t len)
 {
     return text_equals(word, len, "M") || text_choice("mo|mon|month|months", word, len) >= 0;
+}
+
+/* Returns whether the word is the "m" of "1y6m". `next` is the first unit that may still follow. */
+static bool follows_years(const struct unit *next, const char *word, size_t len)
+{
+    return next == &durations[1] && text_equals(word, len, "m");
 }
 
 /* A decimal number, whose value is whole + numerator / denominator. */
@@ -158,6 +165,8 @@ static const char *parse_sum(enum quantity kind, const char *text, size_t len,
         if (at > word) {
             if (kinds[kind].units == durations && may_mean_months(word, (size_t)(at - word)))
                 return quantity_months;
+            if (follows_years(next, word, (size_t)(at - word)))
+                return quantity_months;
 
             next = find_unit(next, word, (size_t)(at - word));
             if (!next)
@@ -236,6 +245,21 @@ bool quantity_has_unit(const char *text, size_t len)
         if (isalpha((unsigned char)text[i]))
             return true;
     return false;
+}
+
+bool quantity_lacks_unit(const char *text, const char *standard)
+{
+    unsigned long long number;
+    size_t len = strlen(text);
+    if (quantity_has_unit(text, len) || quantity_parse(QUANTITY_SIZE, text, len, &number) ||
+        !number)
+        return false;
+
+    const char *unit = standard + strspn(standard, "0123456789");
+    size_t unit_len = strcspn(unit, ",;) ");
+    if (text_choice("%|KiB|MiB|GiB", unit, unit_len) >= 0)
+        return number <= 1024;
+    return text_choice("m|h|d", unit, unit_len) >= 0;
 }
 
 const char *quantity_duration_text(unsigned long long ms, char text[QUANTITY_TEXT])

@@ -36,6 +36,10 @@ const char *quantity_parse(enum quantity kind, const char *text, size_t len,
 unsigned long long quantity_space_of(unsigned long long space, unsigned long long total);
 /* Returns whether a quantity is written with a unit. */
 bool quantity_has_unit(const char *text, size_t len) MUST_CHECK;
+/* Returns whether a setting's value is a bare number that is probably not meant as seconds or
+ * bytes. That is so if its default, with which `standard` begins, has a larger unit, and the number
+ * is plausible in that unit. */
+bool quantity_lacks_unit(const char *text, const char *standard) MUST_CHECK;
 /* Writes a duration, rounded down to its largest unit up to days, such as "49d". Returns `text`. */
 const char *quantity_duration_text(unsigned long long ms, char text[QUANTITY_TEXT]);
 

@@ -159,25 +159,21 @@ static bool out_of_range(const struct option_program *program, const struct opti
 }
 
 /* Warns of a number without a unit if the default in the help has a larger unit than seconds or
- * bytes. The user may have meant that unit, unless the number is too large for that. */
+ * bytes. It is no error, because a server must start with the settings that it has stored. */
 static void warn_if_bare(const struct option_program *program, const struct option_spec *option,
-                         const char *where, const char *value, unsigned long long number)
+                         const char *where, const char *value)
 {
     static const char mark[] = "(default: ";
     const char *standard = option->help ? strstr(option->help, mark) : NULL;
-    bool is_size = option->kind == OPTION_SIZE;
-    if (!standard || !number || (is_size && number > 1024) ||
-        quantity_has_unit(value, strlen(value)))
+    if (!standard)
         return;
 
     standard += strlen(mark);
-    const char *unit = standard + strspn(standard, "0123456789");
-    const char *larger = is_size ? "%|KiB|MiB|GiB" : "m|h|d";
-    if (text_choice(larger, unit, strcspn(unit, ",;) ")) >= 0)
-        (void)fprintf(stderr,
-                      "%s: %s: warning: '%s' means %s %s. Add a unit, as in the default %.*s\n",
-                      program->name, where, value, value, is_size ? "bytes" : "seconds",
-                      (int)strcspn(standard, ",;) "), standard);
+    if (quantity_lacks_unit(value, standard))
+        (void)fprintf(
+            stderr, "%s: %s: warning: '%s' means %s %s. Add a unit, as in the default %.*s\n",
+            program->name, where, value, value, option->kind == OPTION_SIZE ? "bytes" : "seconds",
+            (int)strcspn(standard, ",;) "), standard);
 }
 
 /* Sets an option that is a number, a duration or a size. Only a size is stored in 64 bits. The
@@ -194,7 +190,7 @@ static bool set_number(const struct option_program *program, const struct option
     if (!fits)
         return out_of_range(program, option, where, value);
     if (option->kind != OPTION_UNSIGNED)
-        warn_if_bare(program, option, where, value, number);
+        warn_if_bare(program, option, where, value);
 
     if (option->kind == OPTION_SIZE)
         *(unsigned long long *)option->target = number;

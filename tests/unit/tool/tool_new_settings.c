@@ -27,6 +27,8 @@ START_TEST(each_spelling_gives_the_same_lines)
         const char *lines; /* Each parsed setting as "NAME=VALUE;". */
     } rows[] = {
         {.name = "two words", .arguments = "s3|9100", .lines = "s3=9100;"},
+        {.name = "seconds without their unit", .arguments = "grace|7", .lines = "grace=7;"},
+        {.name = "a period", .arguments = "abandon-after|7d", .lines = "abandon-after=7d;"},
         {.name = "one word", .arguments = "s3=9100", .lines = "s3=9100;"},
         {.name = "three words", .arguments = "s3|=|9100", .lines = "s3=9100;"},
         {.name = "a quoted line", .arguments = "s3 = 9100", .lines = "s3=9100;"},
@@ -74,6 +76,8 @@ START_TEST(mistakes_and_settings_that_it_cannot_change_are_refused)
         {"a quotation mark", "zone|a\""},
         {"a wrong type", "scrub-days|soon"},
         {"a number out of range", "port|65536"},
+        {"days without their unit", "abandon-after|7"},
+        {"a size without its unit", "reserve|5"},
         {"an empty switch", "failover|"},
         {"no replicas", "replicas|0"},
         {"failover with another setting", "failover|on|relay|on"},

@@ -55,6 +55,8 @@ START_TEST(a_refusal_names_its_cause)
         const char *cause; /* A part of the message. */
     } rows[] = {
         {"3 months", QUANTITY_DURATION, "write days"},
+        {"1y6m", QUANTITY_DURATION, "months"},
+        {"2 years 6 m", QUANTITY_DURATION, "months"},
         {"5%", QUANTITY_SIZE, "not a size"},
         {"5 Mo", QUANTITY_SIZE, "not a size"},
         {"50Mbit/s", QUANTITY_RATE, "50MiB/s"},

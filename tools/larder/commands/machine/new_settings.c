@@ -7,6 +7,7 @@
 #include <sys/mman.h>
 #include <unistd.h>
 
+#include "common/base/quantity.h"
 #include "common/base/text.h"
 #include "tools/larder/commands/server.h"
 #include "tools/larder/server/files.h"
@@ -191,6 +192,20 @@ void new_settings_free(struct new_settings *settings)
 
 /* --- Checking the values --- */
 
+/* Refuses a number such as that of "abandon-after 7", which would mean seconds instead of days. */
+static bool check_unit(const struct new_setting *setting)
+{
+    const struct setting_spec *spec = setting->spec;
+    const char *value = buf_text(&setting->value);
+    bool is_quantity = spec->kind == OPTION_DURATION || spec->kind == OPTION_SIZE;
+    if (!is_quantity || !spec->standard || !quantity_lacks_unit(value, spec->standard))
+        return true;
+
+    output_error("%s was not changed, because '%s' has no unit. Add one, as in the default %.*s",
+                 spec->name, value, (int)strcspn(spec->standard, ","), spec->standard);
+    return false;
+}
+
 /* Checks the value's type and range. An error names the setting, and not a line of a file. */
 static bool check_type(const struct new_setting *setting)
 {
@@ -238,7 +253,7 @@ bool new_settings_check(const struct new_settings *settings)
                 "failover cannot be set together with other settings. Run a separate command");
             return false;
         }
-        if (!check_type(setting))
+        if (!check_unit(setting) || !check_type(setting))
             return false;
         conf_edit_put(&lines, setting->spec->name, buf_text(&setting->value));
     }

@@ -6,7 +6,6 @@
 #include "common/access/accounts/account_text.h"
 #include "common/base/loop.h"
 #include "common/base/quantity.h"
-#include "common/base/text.h"
 #include "common/format/past_time.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/s3_url.h"
@@ -71,10 +70,11 @@ static int share_key(void *arg, char *const *args, int count UNUSED)
     return made ? EXIT_OK : EXIT_FAILED;
 }
 
-/* Parses a duration, or the time at which it ends. As in `aws s3 presign`, a number is seconds. */
+/* Parses a duration, or the time at which it ends. A number without a unit is refused. */
 static const char *parse_lifetime(const char *text, unsigned long long *ms)
 {
-    if (!quantity_parse(QUANTITY_DURATION, text, strlen(text), ms))
+    size_t len = strlen(text);
+    if (quantity_has_unit(text, len) && !quantity_parse(QUANTITY_DURATION, text, len, ms))
         return NULL;
 
     uint64_t now_ms = loop_wall_ms(), end_ms;
@@ -95,8 +95,6 @@ static bool read_expires(const char *text, unsigned *seconds)
         why = "is less than a second";
     if (why)
         output_error("--expires: '%.100s' %s", text, why);
-    else if (text && decimal_parse(text, &(uint64_t){0}))
-        output_error("warning: --expires: '%s' means seconds. Add a unit: s, m, h or d", text);
     *seconds = (unsigned)(ms / 1000);
     return !why;
 }
