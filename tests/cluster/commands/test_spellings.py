@@ -113,42 +113,69 @@ class Spellings(ClusterTest):
             refused("larder mv docs/a -", "'larder get KEY'"),
             refused("larder mv docs/a ./x", "'larder get'"),
             refused("larder cp file docs/", "'larder put'", status=1),
-            refused("larder sync dir -", "--raw"))
+            refused("larder sync dir -", "--raw"),
+            refused("larder sync dir ''", "top of the store"),
+            # The shell expands these patterns to "empty file", which put takes as KEY FILE.
+            refused("larder put [ef]*", "the other file's content"),
+            refused("larder put ./[ef]*", "the other file's content"))
 
     def test_doubtful_destinations_work_with_a_warning(self):
         self.check(
             Row("larder mv docs/a ~/dir/", {"/docs/a": None, "/HOME/dir/a": b"stored"},
                 says="command continues"),
-            # The shell expands these patterns to "empty file", which put takes as KEY FILE.
-            Row("larder put [ef]*", {"/empty": b"local"}, says="the other file's content"),
-            Row("larder put ./[ef]*", {"/./empty": b"local"}, says="the other file's content"),
             Row("larder cp docs/a dir/", {"/dir/a": b"stored"}, says="'larder get'"),
             Row("larder cp docs/a a.txt", {"/a.txt": b"stored"}, says="'larder get'"),
             Row("larder sync dir ~/copy", {"/HOME/copy/inner": b"inner"}, says="'larder get'"),
-            Row("larder sync dir ''", {"/inner": b"inner"}, says="top of the store"),
-            Row("larder put docs file", {"/docs": b"local"}, says="beside the bucket"),
-            Row("larder put docs/sub file", {"/docs/sub": b"local"}, says="beside the bucket or folder"),
-            Row("larder cp docs/a docs/sub", {"/docs/sub": b"stored"}, says="beside the bucket or folder"),
             Row("larder put docs/./x file", {"/docs/./x": b"local"}, says="part of the key"),
             Row("larder put cache/http://a/b file", {"/cache/http://a/b": b"local"}, says="part of the key"),
             Row("larder put https://a.example/ file", {"/https://a.example/": b"local"},
                 says="part of the key"),
             Row("larder put store1:3000/x file", {"/store1:3000/x": b"local"}, says="--master"))
 
-    def test_moves_to_a_folder_without_its_slash_lose_nothing(self):
-        # The second mv would replace the object that the first has moved. It is refused if the destination is
-        # also a folder or a bucket, unless --raw is given.
-        moves = "larder put docs/x file; for key in a x; do larder mv docs/$key %s; done"
+    def test_a_folder_without_its_slash_is_no_name_for_an_object(self):
+        # In a loop, each of these commands would replace the object of the previous one.
+        reason = "a bucket or folder has that name"
         self.check(
-            Row(moves % "docs/sub", {"/docs/a": None, "/docs/sub": b"stored", "/docs/x": b"local"},
-                says="would be overwritten", status=1),
-            Row(moves % "docs", {"/docs/a": None, "/docs": b"stored", "/docs/x": b"local"},
-                says="would be overwritten", status=1),
-            Row(moves % "docs/sub --raw", {"/docs/a": None, "/docs/sub": b"local"}),
-            Row(moves % "docs/plain", {"/docs/a": None, "/docs/plain": b"local"}))
+            refused("larder put docs file", reason),
+            refused("larder put docs/sub file", reason),
+            refused("larder put docs/sub <file", reason),
+            refused("larder put file s3://docs/sub", reason),
+            refused("larder cp docs/a docs/sub", reason),
+            refused("larder mv docs/a docs/sub", reason),
+            refused("larder mv docs/a docs", reason),
+            Row("larder put file docs/v1.2/; larder put docs/v1.2 file", {"/docs/v1.2/file": b"local"},
+                says=reason, status=2),
+            Row("larder put --raw docs/sub file", {"/docs/sub": b"local"}),
+            Row("larder mv --raw docs/a docs/sub", {"/docs/a": None, "/docs/sub": b"stored"}))
+
+    def test_a_name_that_exists_with_its_escape_is_not_decoded(self):
+        # Decoding /docs/x%41 gives /docs/xA.
+        objects = "larder put docs/x%2541 file; larder put docs/xA file; "
+        both_objects = {"/docs/x%41": b"local", "/docs/xA": b"local"}
+        folders = "larder put file docs/x%2541/; larder put file docs/xA/; "
+        both_folders = {"/docs/x%41/file": b"local", "/docs/xA/file": b"local"}
+        reason = "ambiguous name"
+        xargs_failed = 123
+        self.check(
+            Row(objects + "larder find docs/ --glob '*41' -0 | xargs -0 larder rm", both_objects,
+                says=reason, status=xargs_failed),
+            Row(objects + "larder rm docs/a docs/x%41", both_objects, says=reason, status=2),
+            Row(objects + "larder rm --versions --yes docs/x%41", both_objects, says=reason, status=2),
+            Row(objects + "larder unlink docs/x%41", both_objects, says=reason, status=2),
+            Row(objects + "larder mv docs/x%41 new/", both_objects, says=reason, status=2),
+            Row(folders + "larder rm -r docs/x%41", both_folders, says=reason, status=2),
+            Row(folders + "larder mv -r docs/x%41/ new/", both_folders, says=reason, status=2),
+            Row(objects + "larder unlink docs/x%2541; larder rm docs/x%41", {"/docs/xA": b"local"},
+                says=reason, status=2))
+
+    def test_other_names_with_escapes_are_decoded(self):
+        self.check(
+            Row("larder put docs/xA file; larder put docs/x%2541z file; larder rm docs/x%41",
+                {"/docs/x%41z": b"local"}),
+            Row("larder put docs/x%2541 file; larder ls docs/x | xargs larder rm", {}))
 
     def test_a_pipeline_with_raw_deletes_the_key_that_looks_encoded(self):
-        # The first key is /docs/x%41. Without --raw, rm would decode that, and delete /docs/xA.
+        # The first key is /docs/x%41. Decoding that would give /docs/xA.
         store_both = "larder put docs/x%2541 file; larder put docs/xA file"
         for search in ("find docs/ --glob '*41'", "ls docs/x%"):
             line = f"{store_both}; larder {search} -0 | xargs -0r larder rm --raw"

@@ -15,6 +15,7 @@
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/s3_url.h"
 #include "tools/larder/api/versions.h"
+#include "tools/larder/commands/objects/escaped_names.h"
 #include "tools/larder/commands/objects/target.h"
 #include "tools/larder/files/tree.h"
 #include "tools/larder/terminal/arguments.h"
@@ -32,9 +33,6 @@ static const char replaced[] = "the source was replaced during the copy, so both
 static const char other_headers[] =
     "the destination exists with the same content but different headers, and this master runs "
     "without --overwrite. Delete the destination with 'larder rm', and run the command again";
-static const char like_folder[] =
-    "the destination seems to be a folder, but an object has that name too, and would be "
-    "overwritten. To move into the folder, end its name with '/'. To replace the object, add --raw";
 
 struct copy {
     struct batch_options options;
@@ -127,11 +125,9 @@ static enum batch_result find_source(struct batch_job *job, struct version_id ve
 
 /* Asks the master to copy the job's object to `to`, and sets `md5` to the MD5 of the copy. It first
  * looks up the source's current size and MD5, because the values in the job may be out of date. An
- * outdated MD5 could make delete_source() conclude that the source was replaced. With
- * `may_be_folder`, it does not overwrite an object. */
+ * outdated MD5 could make delete_source() conclude that the source was replaced. */
 static enum batch_result copy_object(struct batch_job *job, struct version_id version,
-                                     const struct key *to, bool may_be_folder,
-                                     char md5[MD5_HEX + 1])
+                                     const struct key *to, char md5[MD5_HEX + 1])
 {
     const struct key *from = &job->object->key;
     struct listed_object source = {0};
@@ -141,9 +137,7 @@ static enum batch_result copy_object(struct batch_job *job, struct version_id ve
         return found;
 
     uint64_t ms = TIMEOUT_MS + source.size / BYTES_PER_MS;
-    const char *headers[] = {may_be_folder ? "If-None-Match: *" : NULL, NULL};
     const struct http_call_spec spec = {.method = "PUT",
-                                        .headers = headers,
                                         .has_body = true,
                                         .body = "",
                                         .timeout_ms = ms < INT_MAX ? (unsigned)ms : INT_MAX};
@@ -155,8 +149,6 @@ static enum batch_result copy_object(struct batch_job *job, struct version_id ve
     enum status st = ST_NO_MEMORY;
     if (buf_ok(&query))
         st = client_send_retrying(job->client, &spec, to, query.data);
-    if (may_be_folder && !st && client_status(job->client) == 412)
-        return batch_fail(job, "move", like_folder);
 
     bool created = !st && client_status(job->client) == 201;
     const char *reported = created ? client_header(job->client, "Content-Md5") : NULL;
@@ -278,20 +270,13 @@ static enum batch_result copy_item(void *arg, struct batch_job *job)
     if (result != BATCH_DONE)
         return result;
 
-    /* A loop of `mv KEY FOLDER` without the final slash would keep only its last object. */
-    bool may_lack_slash = !copy->recursive && !copy->to_folder && !copy->options.raw;
-    bool may_be_folder = copy->moves && may_lack_slash && target_may_be_folder(job->client, &to);
-
-    result = copy_object(job, copy->version, &to, may_be_folder, md5);
+    result = copy_object(job, copy->version, &to, md5);
     if (result == BATCH_SAME)
         result = compare_headers(job, copy->version, doing, &to);
     if (copy->moves && result == BATCH_SAME)
         result = check_present(job, &to);
     if (copy->moves && result == BATCH_DONE)
         result = delete_source(job, condition, md5);
-
-    if (result == BATCH_DONE && may_lack_slash && (may_be_folder || !copy->moves))
-        target_warn_if_folder(job->client, &to);
     return result;
 }
 
@@ -411,6 +396,47 @@ static bool read_arguments(struct copy *copy, const char *last)
            arguments_names_differ(copy->keys, copy->count, raw);
 }
 
+/* Refuses a new key that is the name of a folder without its slash. Returns an exit status. */
+static int check_new_key(const struct copy *copy)
+{
+    struct key to;
+    SCOPED_CLIENT *client = client_new(copy->options.master);
+    if (!client || !arguments_key(copy->keys[1], false, &to))
+        return EXIT_TROUBLE;
+
+    enum object_lookup found = target_find_folder(client, &to);
+    if (found == OBJECT_FOUND) {
+        target_refuse_folder(copy->typed[1]);
+        return EXIT_TROUBLE;
+    }
+
+    /* Without an answer, only `cp` continues, because its source remains. */
+    if (found == OBJECT_UNKNOWN && copy->moves) {
+        output_file_error("could not move an object to", copy->typed[1],
+                          "the master has not said whether that is a folder. See 'larder status', "
+                          "and try again");
+        return EXIT_FAILED;
+    }
+    return EXIT_OK;
+}
+
+/* Asks the store whether the names may mean other objects than the user does. Returns an exit
+ * status. */
+static int check_names(const struct copy *copy)
+{
+    const struct escaped_names sources = {.master = copy->options.master,
+                                          .names = copy->typed,
+                                          .count = (int)copy->count,
+                                          .are_folders = copy->recursive};
+    if (copy->options.raw)
+        return EXIT_OK;
+
+    int result = copy->moves ? escaped_names_check(&sources) : EXIT_OK;
+    if (result != EXIT_OK || copy->recursive || copy->to_folder)
+        return result;
+    return check_new_key(copy);
+}
+
 static int copy_objects(void *arg, char *const *args, int count)
 {
     struct copy *copy = arg;
@@ -428,6 +454,8 @@ static int copy_objects(void *arg, char *const *args, int count)
     copy->count = (size_t)count - 1;
     int result = EXIT_TROUBLE;
     if (read_arguments(copy, args[count - 1]))
+        result = check_names(copy);
+    if (result == EXIT_OK)
         result = batch_run(&plan);
 
     buf_free(&copy->from);

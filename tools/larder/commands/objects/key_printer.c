@@ -11,6 +11,7 @@
 #include "common/format/json_key.h"
 #include "tools/larder/api/info.h"
 #include "tools/larder/api/object_list.h"
+#include "tools/larder/commands/objects/escaped_names.h"
 #include "tools/larder/commands/objects/shown_key.h"
 #include "tools/larder/terminal/commands.h"
 #include "tools/larder/terminal/output.h"
@@ -130,24 +131,16 @@ static void add_record_columns(const struct key_printer *printer, const struct i
              is_under_replicated ? "!" : " ");
 }
 
-static bool has_escape(const char *text)
-{
-    for (const char *at = strchr(text, '%'); at; at = strchr(at + 1, '%'))
-        if (hex_value(at[1]) >= 0 && hex_value(at[2]) >= 0)
-            return true;
-    return false;
-}
-
 /* Warns of the first unencoded key that another command would decode to a different key. */
 static void warn_if_misread(struct key_printer *printer, const struct key *key)
 {
-    if (!(printer->raw || printer->null) || printer->has_warned || !has_escape(key->bytes))
+    if (!(printer->raw || printer->null) || printer->has_warned || !name_has_escape(key->bytes))
         return;
 
     printer->has_warned = true;
     output_file_error("warning about", key->bytes,
-                      "a larder command that gets this name needs --raw, because it would "
-                      "otherwise decode the % and use another object");
+                      "a larder command that gets this name needs --raw, because names "
+                      "are otherwise percent-decoded");
 }
 
 /* Appends a key as a line of text. The key is the last column, because its length varies. */

@@ -176,6 +176,13 @@ static int put_opened(const struct put *put, struct upload *upload, struct clien
     if (!check_not_folder(put, key, upload))
         return EXIT_TROUBLE;
 
+    /* If the master cannot list, as while a shard is down, the upload may still succeed. */
+    bool may_lack_slash = !put->options.raw && !arguments_is_folder(key->bytes);
+    if (may_lack_slash && target_find_folder(client, key) == OBJECT_FOUND) {
+        target_refuse_folder(put->target);
+        return EXIT_TROUBLE;
+    }
+
     bool is_stored = send_one(put, upload, client, key);
 
     /* With --raw, only sending a stream shows that it is empty, and thus a folder's marker. */
@@ -192,11 +199,6 @@ static int put_opened(const struct put *put, struct upload *upload, struct clien
     }
 
     warn_unless_utf8(key);
-
-    /* Folders rarely have an extension, so an ordinary upload needs no further request. */
-    bool may_be_folder = !strchr(put->target, '/') || !strchr(tree_name(key->bytes), '.');
-    if (!put->options.raw && may_be_folder)
-        target_warn_if_folder(client, key);
     return EXIT_OK;
 }
 

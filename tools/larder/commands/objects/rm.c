@@ -16,6 +16,7 @@
 #include "tools/larder/api/object_list.h"
 #include "tools/larder/api/s3_url.h"
 #include "tools/larder/api/versions.h"
+#include "tools/larder/commands/objects/escaped_names.h"
 #include "tools/larder/commands/objects/rm_versions.h"
 #include "tools/larder/terminal/arguments.h"
 #include "tools/larder/terminal/commands.h"
@@ -178,17 +179,29 @@ static int delete_all(void *arg, char *const *args, int count)
                            &deletion->version))
         return EXIT_TROUBLE;
 
-    if (options->versions + options->old_versions + (deletion->version_text != NULL) > 1)
+    if (options->versions + options->old_versions + (deletion->version_text != NULL) > 1) {
         output_error("use only one of --versions, --old-versions and --version-id");
-    else if (!options->recursive && (options->all || (options->dry_run && !destroys)))
+        return EXIT_TROUBLE;
+    }
+    if (!options->recursive && (options->all || (options->dry_run && !destroys))) {
         output_error("--dry-run and --all require -r");
-    else if (destroys)
+        return EXIT_TROUBLE;
+    }
+
+    const struct escaped_names typed = {.master = options->batch.master,
+                                        .names = args,
+                                        .count = count,
+                                        .are_folders = options->recursive,
+                                        .have_versions = destroys || deletion->version.kind};
+    int result = options->batch.raw ? EXIT_OK : escaped_names_check(&typed);
+    if (result != EXIT_OK)
+        return result;
+
+    if (destroys)
         return s3_url_run(&plan, rm_versions, options, args, count);
-    else if (options->recursive)
+    if (options->recursive)
         return s3_url_run(&plan, delete_folders, deletion, args, count);
-    else
-        return delete_keys(deletion, args, count);
-    return EXIT_TROUBLE;
+    return delete_keys(deletion, args, count);
 }
 
 static int run(const struct verb *verb, const char *summary, int argc, char **argv)

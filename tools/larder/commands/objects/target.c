@@ -12,7 +12,6 @@
 #include "common/format/network/address.h"
 #include "common/format/objects/key.h"
 #include "tools/larder/api/client.h"
-#include "tools/larder/api/object_list.h"
 #include "tools/larder/api/s3_url.h"
 #include "tools/larder/files/tree.h"
 #include "tools/larder/terminal/output.h"
@@ -28,16 +27,16 @@ static const char *const explanations[] = {
                    "store's address with --master. Add --raw if you want such a key",
     [TARGET_DOTS] = DOTS " would become part of the keys. Use a prefix such as photos/ or /, or "
                          "add --raw if you want such keys. To write local files, use 'larder get'",
+    [TARGET_EMPTY] = "the destination is empty. Write / if you want the top of the store",
+    [TARGET_OTHER_FILE] =
+        "this names a local file, so its object would get the other file's content. To store both "
+        "files, use 'larder put FILE... PREFIX/'. Add --raw if you mean it as the key",
     [TARGET_DOTS_IN_KEY] = DOTS " becomes part of the key, so browsers and 'larder get -r' may be "
                                 "unable to read it" SILENCE,
     [TARGET_URL_AS_KEY] = "the whole URL becomes part of the key. If it names the store, write "
                           "BUCKET/NAME instead, and give the address with --master",
-    [TARGET_EMPTY] = "an empty destination means the top of the store. Write / if you want that",
     [TARGET_HOST] = "its first part is taken as a folder in this store, and not as a host. Choose "
                     "a store with --master, or begin the key with / if you want that folder",
-    [TARGET_OTHER_FILE] =
-        "this names a local file, but is taken as the key, so the object gets the other file's "
-        "content. To store both files, use 'larder put FILE... PREFIX/'" SILENCE,
     [TARGET_LOCAL] = "this looks like a local path, but the command continues, and uses it as a "
                      "name in the store. To download objects from there, use 'larder get'" SILENCE,
 };
@@ -191,26 +190,21 @@ bool target_lacks_bucket(struct client *client, const struct buf *prefix)
     return bucket.len && s3_url_bucket_is_missing(client, buf_text(&bucket));
 }
 
-bool target_may_be_folder(struct client *client, const struct key *key)
+enum object_lookup target_find_folder(struct client *client, const struct key *key)
 {
     const char *name = key->bytes + 1;
     if (!bucket_name_check(name) && s3_url_bucket_exists(client, name))
-        return true;
+        return OBJECT_FOUND;
 
     /* A 4xx response means that this user has no such folder, or that its name is too long. */
     enum object_lookup found = object_list_find_folder(client, key->bytes, key->len);
-    return found == OBJECT_FOUND || (found == OBJECT_UNKNOWN && client_status(client) / 100 != 4);
+    return found == OBJECT_UNKNOWN && client_status(client) / 100 == 4 ? OBJECT_ABSENT : found;
 }
 
-void target_warn_if_folder(struct client *client, const struct key *key)
+void target_refuse_folder(const char *typed)
 {
-    const char *name = key->bytes + 1;
-    bool is_folder = strchr(name, '/')
-                         ? object_list_find_folder(client, key->bytes, key->len) == OBJECT_FOUND
-                         : !bucket_name_check(name) && s3_url_bucket_exists(client, name);
-    if (is_folder)
-        output_file_error(
-            "warning about", key->bytes,
-            "the object is now beside the bucket or folder of that name, and not in it. To store "
-            "objects in a folder, name it last, and end its name with '/'");
+    output_file_error("cannot store an object as", typed,
+                      "a bucket or folder has that name. To store objects in it, name it last, and "
+                      "end its name with '/'. Add --raw if you want an object beside it");
+    target_explain_raw(typed);
 }

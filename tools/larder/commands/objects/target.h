@@ -9,10 +9,9 @@
 #include <stdbool.h>
 
 #include "common/base/attr.h"
+#include "tools/larder/api/object_list.h"
 
-struct buf;
 struct client;
-struct key;
 
 enum target_use {
     TARGET_PUT_KEY,
@@ -35,12 +34,12 @@ enum target_fault {
     TARGET_DASH,
     TARGET_URL,
     TARGET_DOTS,
+    TARGET_EMPTY,
+    TARGET_OTHER_FILE,
     /* These get a warning. */
     TARGET_DOTS_IN_KEY,
     TARGET_URL_AS_KEY,
-    TARGET_EMPTY,
     TARGET_HOST,
-    TARGET_OTHER_FILE,
     TARGET_LOCAL
 };
 
@@ -54,12 +53,11 @@ bool target_check(const struct target *target) MUST_CHECK;
  * how to write the same key. */
 void target_explain_raw(const char *typed);
 
-/* Returns whether the key has the name of a bucket or a folder, or the master has failed to say. */
-bool target_may_be_folder(struct client *client, const struct key *key) MUST_CHECK;
-
-/* Warns if a new object has the name of a bucket or a folder, into which it was probably meant to
- * go. This takes a request. */
-void target_warn_if_folder(struct client *client, const struct key *key);
+/* Asks whether a bucket or a folder has the name of a new object, which was then probably meant to
+ * go into it. A loop of such commands would keep only its last object. */
+enum object_lookup target_find_folder(struct client *client, const struct key *key) MUST_CHECK;
+/* Prints the error for such a name. */
+void target_refuse_folder(const char *typed);
 
 /* Returns whether the bucket of a prefix, which begins with '/', is known not to exist. This takes
  * a request. */

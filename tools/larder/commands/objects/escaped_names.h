@@ -1,0 +1,28 @@
+/*
+ * Recognizes a name with an escape, such as "a%20b", that may not be meant as percent-encoded. `ls
+ * -0` and `find -0` print such names. A command that decoded one would delete another object.
+ */
+#ifndef LARDER_TOOLS_ESCAPED_NAMES_H
+#define LARDER_TOOLS_ESCAPED_NAMES_H
+
+#include <stdbool.h>
+
+#include "common/base/attr.h"
+
+/* The names that a command is about to delete, hide or move, as they were typed without --raw. */
+struct escaped_names {
+    const char *master;
+    char *const *names;
+    int count;
+    bool are_folders;
+    bool have_versions; /* The command also works on keys that have no current object. */
+};
+
+/* Returns whether the text has a '%' and two hexadecimal digits. */
+bool name_has_escape(const char *text) MUST_CHECK;
+
+/* Returns an exit status. It is EXIT_OK unless the store has a name literally, with its escapes, or
+ * fails to say. It prints an error in those cases. Only a name with an escape takes requests. */
+int escaped_names_check(const struct escaped_names *typed) MUST_CHECK;
+
+#endif
