@@ -75,6 +75,21 @@ class TakingTest(BackupTest):
         self.backup(c)
         self.assertIn("/b/more", Checkpoint(self.read(path)).keys())
 
+    def test_a_backup_says_that_it_has_no_objects(self):
+        cluster = self.new_cluster(volumes=1)
+        self.expect(cluster.put("/key", "value"), 201)
+
+        backup = cluster.run_larder("backup", cluster.path("backup"))
+
+        self.assertRegex(backup.stderr, "no objects.*'larder offsite'")
+
+    def test_a_restore_from_a_directory_names_the_offsite_command(self):
+        cluster = self.new_cluster(volumes=1)
+
+        refusal = cluster.run_larder("restore", cluster.dir, exit_status=1)
+
+        self.assertRegex(refusal.stderr, "is a directory.*'larder offsite restore'")
+
     def test_one_moment(self):
         """Four writers, each writes 1, 2, 3, …: a backup has a beginning of each one's keys, and all
         that was acknowledged before it began."""

@@ -450,6 +450,11 @@ static int back_up(void *arg, char *const *args, int count UNUSED)
     else if (st == ST_NO_MEMORY && !backup.reported)
         output_error("%s", status_text(st));
 
+    (void)fflush(stdout); /* The note follows the result. backup_run() reports a failure. */
+    if (!st)
+        output_note("This backup has only the index, and no objects. To back up the objects, use "
+                    "'larder offsite'.");
+
     backup_release(&backup);
     return st ? EXIT_FAILED : EXIT_OK;
 }
@@ -662,6 +667,15 @@ static int restore_all(void *arg, char *const *args, int count UNUSED)
         return EXIT_TROUBLE;
     }
 
+    struct stat file_stat;
+    if (strcmp(file, "-") != 0 && stat(file, &file_stat) == 0 && S_ISDIR(file_stat.st_mode)) {
+        output_file_error("cannot restore", file,
+                          "it is a directory, and this command restores only an index, from a file "
+                          "of 'larder backup'. To restore objects from an offsite copy, use "
+                          "'larder offsite restore'");
+        return EXIT_FAILED;
+    }
+
     options->server.backup = file;
     if (!db)
         return new_index_run(&options->server);
@@ -687,8 +701,8 @@ int backup_run(int argc, char **argv)
     const struct option_program program = {
         "larder backup", "FILE|-",
         "Saves a snapshot of a running master's index to FILE, or to standard output ('-').\n"
-        "Clients can keep using the store. The backup does not contain the objects. To recover,\n"
-        "run 'larder restore'; see larder-recovery(7).\n\n"
+        "Clients can keep using the store. To recover, run 'larder restore'; see\n"
+        "larder-recovery(7). The backup has no objects; 'larder offsite' backs those up.\n\n"
         "The backup is written to FILE.part, and renamed to FILE when it is complete and synced.\n"
         "An interrupted backup resumes if you run the command again within two minutes. If the\n"
         "store has shards, FILE contains all their indexes, and the backup always starts over.\n\n"
