@@ -63,7 +63,7 @@ class Refused(JobsTest):
 
             # The store gives up store2, and continues to accept writes.
             on("store1", """
-                larder remove-volume --lost --yes store2
+                larder remove-volume --lost --allow-loss store2
                 await 'echo short-lived | larder put later'
                 larder rm later"""),
             on("store2", START)])

@@ -96,7 +96,7 @@ class Undeclared(ShardedS3Test):
         self.assertEqual(cluster.files(webdav), [])
 
         # The volume is used once it declares its encryption.
-        cluster.run_larder("remove-volume", "--lost", "--yes", webdav.address)
+        cluster.run_larder("remove-volume", "--lost", "--allow-loss", webdav.address)
         plain.stop()
         plain.argv.append("--encrypted-disks")
         plain.start()

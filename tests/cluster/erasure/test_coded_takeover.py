@@ -47,7 +47,7 @@ class Takeover(FailoverTest):
                                        exit_status=1)
         self.assertRegex(finished.stdout, "lost objects +1 ")
         for volume in lost_volumes:
-            survivor.run_larder("remove-volume", "--lost", "--yes", volume)
+            survivor.run_larder("remove-volume", "--lost", "--allow-loss", volume)
         self.await_sole(survivor)
         self.expect(survivor.request("GET", "/large"), 503)
 

@@ -69,7 +69,7 @@ class SoleMaster(FailoverTest):
         lost = ("10.9.0.1:3001", "10.9.0.2:3001")
         third.run_larder("verify", "--repair", "--without", ",".join(lost), exit_status=ANY)
         for volume in lost:
-            third.run_larder("remove-volume", "--lost", "--yes", volume)
+            third.run_larder("remove-volume", "--lost", "--allow-loss", volume)
         self.await_sole(third)
         self.assert_serves(third)
 

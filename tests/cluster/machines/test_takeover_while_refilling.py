@@ -102,7 +102,7 @@ class Refilling(FailoverTest):
 
         # The first machine returns. Its volume is set aside only if it has seen a change that the survivor
         # missed, and its files must then be copied by hand. Either way, no object is lost.
-        third.run_larder("remove-volume", "--lost", "--yes", SECOND_VOLUME)
+        third.run_larder("remove-volume", "--lost", "--allow-loss", SECOND_VOLUME)
         first.start("a")
         await_volumes_up(third)
         for set_aside in first.top.glob("a/volume.old-*"):
@@ -120,8 +120,8 @@ class Refilling(FailoverTest):
         self.take_over(third, "--replace", "a")
         wait_for("the empty volume is accepted", lambda: "up" in volume_states(third),
                  every=0.1, ignoring=OSError)
-        third.run_larder("remove-volume", "--lost", "--yes", FIRST_VOLUME)
-        third.run_larder("remove-volume", "--lost", "--yes", SECOND_VOLUME)
+        third.run_larder("remove-volume", "--lost", "--allow-loss", FIRST_VOLUME)
+        third.run_larder("remove-volume", "--lost", "--allow-loss", SECOND_VOLUME)
 
         self.assert_in_doubt(third, keys=self.stored)
         self.assert_recovers(third, old_volume=second / "a/volume")
@@ -141,7 +141,7 @@ class Refilling(FailoverTest):
         self.expect(third.request("GET", key + "?record"), 404)  # Nothing is waiting to be erased.
 
         # Another machine returns with its replica, and the scrub does not remove that file.
-        third.run_larder("remove-volume", "--lost", "--yes", SECOND_VOLUME)
+        third.run_larder("remove-volume", "--lost", "--allow-loss", SECOND_VOLUME)
         first.start("a")
         await_volumes_up(third)
         third.run_larder("scrub", "--wait")

@@ -121,7 +121,7 @@ class WipedMachines(FailoverTest):
                 machine.server.pause()
                 stack.callback(machine.server.resume)
             for name in "store1", "store2":
-                survivor.run_larder("remove-volume", "--lost", "--yes", name)
+                survivor.run_larder("remove-volume", "--lost", "--allow-loss", name)
 
         self.await_sole(survivor, *wiped)
         self.assert_serves(survivor)

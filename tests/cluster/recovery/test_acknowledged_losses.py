@@ -253,7 +253,7 @@ class Replicas(LossTest, LockTest):
         # The loss can be acknowledged only after the offline volume has been given up.
         finished = store.run_larder("lost", "--acknowledge", "--all", exit_status=1)
         self.assertIn(dead.address + " is offline", finished.stderr)
-        store.run_larder("remove-volume", "--lost", "--yes", dead.address)
+        store.run_larder("remove-volume", "--lost", "--allow-loss", dead.address)
         self.acknowledge(store, "--all")
         self.assert_healthy(store)
 
@@ -385,7 +385,7 @@ class Remnants(LossTest, coding.CodedTest):
         finished = store.run_larder("get", "--salvage", "/lost", store.path("rest"), exit_status=1)
         self.assertIn(f"{32 * 1024} of {len(value)} bytes", finished.stderr)
         store.catch_up()
-        removal = store.run_larder("remove-volume", "--lost", "--yes", store.volumes[0].address)
+        removal = store.run_larder("remove-volume", "--lost", "--allow-loss", store.volumes[0].address)
         self.assertIn("Keep its disks", removal.stdout)
 
 

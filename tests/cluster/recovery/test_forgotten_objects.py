@@ -25,7 +25,7 @@ class ForgottenObjects(HealingTest, BackupTest):
         new = store.new_volume()
         store.run_larder("add-volume", new.address)
         old.stop()
-        store.run_larder("remove-volume", "--lost", "--yes", old.address)
+        store.run_larder("remove-volume", "--lost", "--allow-loss", old.address)
         self.soon(lambda: store.put("/kept", "x"), 201)
 
         # The repair names all 25 objects of the lost volume, and leaves their files alone.

@@ -60,7 +60,7 @@ class MissingFilesTest(HealingTest):
         self.assertEqual(self.missing_files(store, "--without", old.address, exit_status=1), files)
 
         # The volume is given up. Two of its keys are deleted, and one of those is used again.
-        store.run_larder("remove-volume", "--lost", "--yes", old.address)
+        store.run_larder("remove-volume", "--lost", "--allow-loss", old.address)
         for key in "/deleted", "/reused":
             self.soon(lambda key=key: store.delete(key), 204)
             wait_for("the deletion has left no trace", lambda key=key: not store.record(key))
@@ -109,7 +109,7 @@ class MissingFilesTest(HealingTest):
         new = store.new_volume()
         store.run_larder("add-volume", new.address)
         lost.stop()
-        store.run_larder("remove-volume", "--lost", "--yes", lost.address)
+        store.run_larder("remove-volume", "--lost", "--allow-loss", lost.address)
 
         # The old disk's file is set aside, because it belongs to the deleted object.
         summary = self.follow_procedure(store, store.path("old"), new)

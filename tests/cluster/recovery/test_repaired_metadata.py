@@ -86,7 +86,7 @@ class RepairedMetadata(RebuildTest):
         # The only volume with the sidecar and the settings is lost, and the master writes them again.
         self.add_volume(store)
         lost.kill()
-        store.run_larder("remove-volume", "--lost", "--yes", lost.address)
+        store.run_larder("remove-volume", "--lost", "--allow-loss", lost.address)
         survivor = store.volumes[1]
         wait_for("the other volume has them",
                  lambda: contents.issubset(self.read(path) for path in paths_on(store, survivor)))

@@ -233,7 +233,8 @@ class FailureTest(LateTest):
         volume = store.volume_of(self.work(store, key)["volumes"][0])
 
         def try_to_give_up_the_volume():
-            removal = store.run_larder("remove-volume", "--lost", "--yes", volume.address, exit_status=ANY)
+            removal = store.run_larder("remove-volume", "--lost", "--allow-loss", volume.address,
+                                       exit_status=ANY)
             return removal.exit_status == 0
 
         volume.kill()

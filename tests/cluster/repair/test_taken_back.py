@@ -33,7 +33,7 @@ class TakenBack(HealingTest):
         old_volume.kill()
         shutil.rmtree(old_volume.dir)
         self.wait_state(store, old_volume, "down")
-        store.run_larder("remove-volume", "--lost", "--yes", old_volume.address)
+        store.run_larder("remove-volume", "--lost", "--allow-loss", old_volume.address)
         self.expect(store.put("/later", "creates the disk's directory"), 201)
         run_command("cp", "-a", "--parents", *saved_files, new_volume.dir, cwd=store.dir)
         store.catch_up()

@@ -36,7 +36,7 @@ class OldDiskTest(Recovery):
             cluster.run_larder("add-volume", cluster.new_volume().address)
             volume.stop()
         for volume in volumes:
-            cluster.run_larder("remove-volume", "--lost", "--yes", volume.address)
+            cluster.run_larder("remove-volume", "--lost", "--allow-loss", volume.address)
             cluster.volumes.remove(volume)
             os.renames(volume.dir, cluster.path("mount/larder/" + volume.name))
         return cluster.path("mount")

@@ -189,7 +189,7 @@ def repair(store):
 
 def give_up(store, volume):
     volume.stop()
-    store.larder("remove-volume", "--lost", "--yes", volume.address)
+    store.larder("remove-volume", "--lost", "--allow-loss", volume.address)
     store.cluster.volumes.remove(volume)
 
 

@@ -130,7 +130,7 @@ class GivingUp(ShardsTest):
         self.expect(store.put("/lost", "x"), 201)
         [dead] = map(store.volume_of, store.places_with("/lost"))
         self.kill_and_wait_until_down(store, dead)
-        self.give_up(store, "--yes", dead.address)
+        self.give_up(store, "--allow-loss", dead.address)
 
         scrub = store.run_larder("scrub", "--wait", exit_status=1)
         self.assertIn("Recover objects from an old disk", scrub.stderr)
@@ -177,21 +177,21 @@ class GivingUp(ShardsTest):
         self.assertEqual(status, 1)
         self.assertRegex(screen, warning + r".*\[y/N\].*nothing was changed")
         refusal = self.give_up(store, first.address, exit_status=1)
-        self.assertRegex(refusal.stderr, warning + ".*nothing was changed.*--yes")
+        self.assertRegex(refusal.stderr, warning + ".*nothing was changed.*--allow-loss")
 
         # The volume still belongs to the store.
         first.start()
         wait_state(store, first, "up")
         self.assert_intact(store)
 
-    def test_a_loss_needs_yes_without_a_terminal(self):
+    def test_a_loss_needs_allow_loss_without_a_terminal(self):
         store = self.new_cluster(volumes=2, replicas=1)
         [dead] = self.fill(store)[0]
         self.kill_and_wait_until_down(store, dead)
 
-        refusal = self.give_up(store, dead.address, exit_status=1)
-        self.assertRegex(refusal.stderr, "(?s)will be lost.*add --yes")
+        refusal = self.give_up(store, "--yes", dead.address, exit_status=1)
+        self.assertRegex(refusal.stderr, "(?s)will be lost.*add --allow-loss")
 
-        removal = self.give_up(store, "--yes", dead.address)
+        removal = self.give_up(store, "--allow-loss", dead.address)
         self.assertIn("is removed", removal.stdout)
         self.assertIn("will be lost", removal.stderr)

@@ -56,7 +56,8 @@ class KeepingTest(ClusterTest):
         lost.stop()
 
         def try_to_give_up():
-            removal = store.run_larder("remove-volume", "--lost", "--yes", lost.address, exit_status=ANY)
+            removal = store.run_larder("remove-volume", "--lost", "--allow-loss", lost.address,
+                                       exit_status=ANY)
             return removal.exit_status == 0
 
         wait_for("the volume is removed", try_to_give_up)

@@ -250,7 +250,7 @@ class NamesTest(ClusterTest):
 
         with racing():  # The master may still take the volume for a running one.
             dead.kill()
-            removal = cluster.run_larder("remove-volume", "--lost", "--yes", dead.address)
+            removal = cluster.run_larder("remove-volume", "--lost", "--allow-loss", dead.address)
 
         self.assertIn("cannot be re-replicated", removal.stdout)
         self.assertIn("will be lost", removal.stderr)

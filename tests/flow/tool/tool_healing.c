@@ -208,14 +208,15 @@ START_TEST(a_volume_with_keys_is_not_removed)
 }
 END_TEST
 
-START_TEST(an_uncounted_loss_needs_yes)
+START_TEST(an_uncounted_loss_needs_allow_loss)
 {
     answer("POST", "http://m:1/admin/remove-volume?lost", 200, "removed\n");
     (void)fake_answer("http://m:1/admin/volumes", 200,
                       "{\"volumes\":[{\"name\":\"a:1\",\"state\":\"down\"}]}");
     ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 --lost a:1"), EXIT_FAILED);
+    ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 -y --lost a:1"), EXIT_FAILED);
     ck_assert_uint_eq(posts("http://m:1/admin/remove-volume?lost"), 0);
-    ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 -y --lost a:1"), EXIT_OK);
+    ck_assert_int_eq(fake_run(remove_volume_run, "-m m:1 --allow-loss --lost a:1"), EXIT_OK);
 }
 END_TEST
 
@@ -355,7 +356,7 @@ int main(void)
                                   drain_of_nothing,
                                   an_ambiguous_name_changes_nothing,
                                   a_volume_with_keys_is_not_removed,
-                                  an_uncounted_loss_needs_yes,
+                                  an_uncounted_loss_needs_allow_loss,
                                   a_replaced_volume_is_accepted,
                                   repair_waits_for_sweep_and_queue,
                                   repair_waits_for_the_master_that_writes,

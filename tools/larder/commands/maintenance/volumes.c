@@ -55,6 +55,7 @@ struct change {
     char *zone, *weight;                   /* The options as given, or NULL. */
     struct zoning zoning;                  /* Their parsed form. */
     bool replace, lost, stops, waits, yes; /* The options with these names. */
+    bool allows_loss;
     unsigned patience_ms;
     struct client *client;
     const char *argument;        /* The VOLUME or MACHINE, as it was typed. */
@@ -562,6 +563,20 @@ static bool may_lose_objects(const struct change *change)
     return change->last.unreadable > 0;
 }
 
+/* Returns whether to give up the volumes. --yes answers every question except that about a loss. */
+static bool is_giving_up_confirmed(const struct change *change, bool has_warned)
+{
+    if (change->allows_loss)
+        return true;
+    if (!may_lose_objects(change))
+        return !has_warned || is_confirmed(change);
+
+    if (question_can_ask() && question_ask("Continue, and accept the loss?"))
+        return true;
+    output_error("nothing was changed. To accept the loss, add --allow-loss");
+    return false;
+}
+
 /* Implements `remove-volume --lost`, and returns the exit status. */
 static int give_up(struct change *change)
 {
@@ -587,13 +602,8 @@ static int give_up(struct change *change)
                      "are the last ones. Run 'larder verify --repair' first");
         return EXIT_FAILED;
     }
-    if (may_lose_objects(change) && !change->yes && !question_can_ask()) {
-        output_error("nothing was changed, because there is no terminal on which to confirm a loss "
-                     "of objects. To accept the loss, add --yes");
-        return EXIT_FAILED;
-    }
     bool has_warned = loses_objects || lacks_volumes || ends_failover || is_running;
-    if (has_warned && !is_confirmed(change))
+    if (!is_giving_up_confirmed(change, has_warned))
         return EXIT_FAILED;
 
     if (is_running && !save_last_replicas(change))
@@ -955,6 +965,8 @@ int remove_volume_run(int argc, char **argv)
         MASTER_OPTION(change.master),
         {"lost", 0, OPTION_FLAG, &change.lost, 0, 0, NULL, NULL,
          "give up the replicas on the volume, and recreate them from other volumes"},
+        {"allow-loss", 0, OPTION_FLAG, &change.allows_loss, 0, 0, NULL, NULL,
+         "with --lost, continue without asking, even if objects are lost"},
         YES_OPTION(change.yes),
     };
 
@@ -969,7 +981,7 @@ int remove_volume_run(int argc, char **argv)
         "If the volume is running, --lost first confirms or creates other replicas, or\n"
         "fails. If the removal would lose objects or end failover, or the replicas cannot be\n"
         "recreated, the command warns first, and on a terminal it asks. Without a terminal, it\n"
-        "refuses to lose objects unless you add --yes.\n"
+        "refuses to lose objects unless you add --allow-loss.\n"
         "Exit status: 0 the volume was removed, 1 it was not, 2 usage error.\n\n"
         "Examples:\n"
         "  # Remove a volume that you have drained.\n"

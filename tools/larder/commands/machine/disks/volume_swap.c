@@ -296,7 +296,7 @@ static bool give_up_old_volumes(struct job *job)
             continue;
 
         const char *words[] = {"remove-volume", "--lost", volume->name,
-                               job->options.allow_loss ? "--yes" : NULL, NULL};
+                               job->options.allow_loss ? "--allow-loss" : NULL, NULL};
         say("Giving up the old volume %s.\n", volume->name);
         if (!job_run_command(job, words, &responses))
             return false;
