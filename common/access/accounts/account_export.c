@@ -87,7 +87,8 @@ static const char *next_line(const char *line)
     return line + strspn(line, "\r\n");
 }
 
-/* Adds each line that starts with '#' to the set. */
+/* Adds each line that starts with '#' to the set, without the blanks at its end, which a copy
+ * through a terminal or an email may have added. */
 static void list_comments(const char *text, struct account_table *set)
 {
     SCOPED_BUF line = BUF_INIT;
@@ -95,8 +96,12 @@ static void list_comments(const char *text, struct account_table *set)
         if (*text != '#')
             continue;
 
+        size_t len = line_length(text);
+        while (text[len - 1] == ' ' || text[len - 1] == '\t')
+            len--;
+
         buf_clear(&line);
-        buf_add(&line, text, line_length(text));
+        buf_add(&line, text, len);
         set->failed |= !buf_ok(&line);
         (void)account_table_find_or_add(set, buf_text(&line));
     }

@@ -211,12 +211,36 @@ START_TEST(an_export_may_have_any_line_ends_but_must_be_complete)
 }
 END_TEST
 
+START_TEST(an_export_may_have_blanks_at_the_ends_of_its_lines)
+{
+    SCOPED_BUF original = BUF_INIT;
+    export_lines(ANN_AS_ROOT("hidden") JOB_OF_ANN "app secret read /docs/\n", &original);
+
+    SCOPED_BUF file = BUF_INIT;
+    for (const char *at = original.data; *at; at++) {
+        if (*at == '\n')
+            buf_adds(&file, " \t ");
+        buf_addc(&file, *at);
+    }
+
+    struct account_table table = {0};
+    load(&table, ANN_AS_ROOT("new"));
+    const struct account_import import = {.file = &file, .guards = GUARD};
+    SCOPED_BUF added = BUF_INIT;
+    ck_assert_int_eq(import_and_free_table(import, &table, &added), ST_OK);
+
+    ck_assert_str_eq(buf_text(&added), "app job");
+}
+END_TEST
+
 int main(void)
 {
     const TTest *const tests[] = {an_entry_is_imported_only_if_the_names_that_it_uses_mean_the_same,
                                   an_import_is_refused_if_the_store_lacks_a_guard,
                                   force_overrides_guards_and_tags_but_no_revocation,
-                                  an_export_may_have_any_line_ends_but_must_be_complete, NULL};
+                                  an_export_may_have_any_line_ends_but_must_be_complete,
+                                  an_export_may_have_blanks_at_the_ends_of_its_lines,
+                                  NULL};
     Suite *suite = suite_create("common_account_export");
     suite_case(suite, "account_export", tests);
     return suite_run(suite);
