@@ -6,10 +6,9 @@
 #include "common/base/json_writer.h"
 #include "common/base/loop.h"
 #include "master/s3/mc_admin/mc_call.h"
+#include "master/s3/mc_admin/permissions.h"
 #include "master/s3/minio.h"
 #include "master/s3/s3.h"
-
-#define ALLOW_ALL "{\"Effect\":\"Allow\",\"Action\":[\"s3:*\"],\"Resource\":[\"arn:aws:s3:::*\"]}"
 
 /*
  * Returns the name under which a policy is stored. A policy is often named after an issuer's group,
@@ -170,15 +169,10 @@ void mc_merge_policies(struct mc_call *call, const char *user, struct buf *out)
     json_begin(out);
     json_put_text(out, "Version", "2012-10-17");
     json_open_array(out, "Statement");
-    /*
-     * An access key with permissions is shown as allowing everything if it may list and write all
-     * keys, and otherwise as allowing nothing.
-     */
     if (mc_find_key(call, user) == MC_USER)
         add_statements_of_user(call, out);
-    else if (call->found.permissions & RIGHT_LIST && call->found.permissions & RIGHT_WRITE &&
-             !call->found.prefixes.len)
-        json_put_raw(out, NULL, ALLOW_ALL);
+    else
+        permissions_add_statements(out, call->found.permissions, buf_text(&call->found.prefixes));
     json_close_array(out);
     json_close_object(out);
 }

@@ -184,6 +184,35 @@ class InitScript(ServerTest):
         self.assertEqual(on_larder["second init", "idle", "/reports/k"]["get"], 200)
         self.assertEqual(on_larder["changes", "idle", "/reports/k"]["get"], 403)
 
+    def test_a_service_account_shows_the_permissions_of_its_parent_as_a_policy(self):
+        machine = self.local_machine(tls=False)
+        machine.start("--no-tls", "data",
+                      env=["MINIO_ROOT_USER=" + ROOT_USER, "MINIO_ROOT_PASSWORD=" + ROOT_PASSWORD])
+        larder = Store(self, machine.settings["s3"])
+
+        reads = ["s3:GetObject", "s3:GetObjectTagging", "s3:GetObjectVersion"]
+        lists = ["s3:ListBucket", "s3:ListBucketVersions"]
+        in_folder = {"StringLike": {"s3:prefix": ["my files/*"]}}
+        # Each parent has its options, and the resource, actions and condition of each statement.
+        parents = {
+            "reader": (["--permissions", "read"], [("*", reads, None), ("*", lists, None)]),
+            "folder": (["--permissions", "read", "--prefix", "s3://docs/my files/"],
+                       [("docs/my files/*", reads, None), ("docs", lists, in_folder)]),
+            "manager": (["--permissions", "admin", "--bucket", "docs"],
+                        [("docs/*", ["s3:*"], None), ("docs", lists, None)]),
+        }
+        for name, (options, expected) in parents.items():
+            with self.subTest(name):
+                machine.run_larder("key", "add", name, *options)
+                machine.run_larder("key", "add", name + "-job", "--parent", name)
+
+                shown = larder.run_line(f"mc admin user svcacct info store {name}-job --policy").json()
+
+                statements = [(statement["Resource"][0].removeprefix("arn:aws:s3:::"),
+                               sorted(statement["Action"]), statement.get("Condition"))
+                              for statement in shown["Statement"]]
+                self.assertEqual(statements, expected)
+
     def test_larder_refuses_a_group_name_with_a_space(self):
         larder = self.start_larder()
         larder.run_line(f"mc admin user add store reader {SECRET}")
