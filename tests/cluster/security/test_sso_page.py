@@ -51,6 +51,22 @@ class Page(SsoPageTest):
     def test_every_procedure_has_a_test(self):
         self.assertEqual(procedures.headings(PAGE), ["Sign in to the console", "Give a workload access"])
 
+    def test_the_grants_for_workloads_keep_the_sign_in_to_the_console(self):
+        self.follow(blocks("Sign in to the console"))
+        before = self.config.read_text()
+        publish_policy, _upload = blocks("Give a workload access")
+        self.follow([publish_policy])
+
+        for heading in "Jobs on GitHub", "Clients of Keycloak":
+            grant, _fetch_token = blocks(heading)
+            self.follow([grant])
+
+        self.assertRegex(self.config.read_text(), rf"\A{re.escape(before)}(oidc-extra-issuer = .*\n){{2}}\Z")
+        wait_for("the master knows the issuer",
+                 lambda: self.store.admin("oidc").get("authorization_url"), ignoring=OSError)
+        editor = Person(self.issuer, group="photo-editors")
+        self.assertIn("photos", text_of(self.expect(editor.get("/keys"), 200)))
+
     def test_sign_in_to_the_console(self):
         self.follow(blocks("Sign in to the console"))
         wait_for("the master knows the issuer",
