@@ -173,7 +173,8 @@ class Edits(GainsTest):
     def test_the_command_names_each_gain(self):
         with self.case("a policy replaces the list of buckets", LIMITED_TO_PHOTOS,
                        gains={"payroll": READONLY_POLICY_USES}):
-            self.edit("add $NAME --update --policy readonly", reports=["ALL buckets: read, read versions"])
+            self.edit("add $NAME --update --policy readonly --force",
+                      reports=["ALL buckets: read, read versions"])
 
         with self.case("fewer permissions, and an expiry", LIMITED_TO_PHOTOS, gains={}):
             self.edit("add $NAME --update --permissions read --expires 90d", reports=[])
@@ -366,15 +367,15 @@ class ReportsAndWarnings(GainsTest):
                 self.assertNotIn("New access", self.run_key(edit).output)
 
         check("the access key is disabled", setup=[*LIMITED_TO_PHOTOS, disable_key],
-              edit="add $NAME --update --policy readonly", reported_for="1 user")
+              edit="add $NAME --update --policy readonly --force", reported_for="1 user")
         check("the same edit disables the access key", setup=LIMITED_TO_PHOTOS,
-              edit=disable_key + " --policy readonly", reported_for="1 user")
+              edit=disable_key + " --policy readonly --force", reported_for="1 user")
         check("the member is disabled", setup=[*VIEWS_THROUGH_GROUP, disable_key],
               edit=widen_group, reported_for="1 user")
         check("the group is disabled", setup=[*VIEWS_THROUGH_GROUP, "group add $NAME --status disabled"],
               edit=widen_group, reported_for="1 user")
         check("the only member already has the access",
-              setup=[*VIEWS_THROUGH_GROUP, "add $NAME --update --policy readwrite"],
+              setup=[*VIEWS_THROUGH_GROUP, "add $NAME --update --policy readwrite --force"],
               edit=widen_group, reported_for="future users")
 
     def test_a_gain_of_anonymous_is_for_everyone(self):
@@ -412,18 +413,28 @@ class ReportsAndWarnings(GainsTest):
 
         self.assertIn("because the group 'ann' is disabled", self.run_key("show $NAME").stdout)
 
-    def test_a_prefix_beside_a_bucket_gets_a_warning(self):
-        # The prefix names no bucket, so the warning suggests putting it into "photos".
-        addition = self.run_key("add $NAME --bucket photos --prefix payroll/")
-        self.assertIn("--update --prefix s3://photos/payroll/,", addition.stderr)
+    def test_a_prefix_beside_a_bucket_is_refused_unless_it_names_another_bucket(self):
+        # The prefix names no bucket, so the refusal suggests putting it into "photos".
+        refusal = self.run_key("add $NAME --bucket photos --prefix payroll/", exit_status=2)
+        self.assertIn("--prefix s3://photos/payroll/ without", refusal.stderr)
 
-        # The prefix limits nothing, because --bucket allows the complete bucket.
-        update = self.run_key("add $NAME --update --bucket photos --prefix s3://photos/2030/")
-        self.assertIn("--update --prefix s3://photos/2030/,", update.stderr)
+        # The prefix would limit nothing, because --bucket allows the complete bucket.
+        refusal = self.run_key("add $NAME --bucket photos --prefix s3://photos/2030/", exit_status=2)
+        self.assertIn("--prefix s3://photos/2030/ without", refusal.stderr)
 
-        # A prefix that clearly names another bucket gets no warning.
-        update = self.run_key("add $NAME --update --bucket photos --prefix s3://payroll/2030/")
-        self.assertNotIn("warning", update.output)
+        self.run_key("add $NAME --bucket photos --prefix s3://payroll/2030/")
+
+    def test_a_policy_that_would_open_all_buckets_is_refused(self):
+        self.set_up_new_key(LIMITED_TO_PHOTOS)
+        before = self.try_requests()
+
+        refusal = self.run_key("add $NAME --update --policy readonly", exit_status=1)
+
+        self.assertRegex(refusal.stderr, "(?s)--force.*in ALL buckets: read")
+        self.assertEqual(self.try_requests(), before)
+
+        # A policy that keeps the access key in its bucket needs no --force.
+        self.run_key("add $NAME --update --policy view")
 
     def test_an_update_does_not_let_the_access_key_of_a_restore_delete(self):
         # The prefix /admin/offsite-restore marks the access key of `larder offsite token --restore`.
@@ -506,13 +517,16 @@ class ReportsAndWarnings(GainsTest):
 class EarlierMaster(ServerTest):
     """The master is from release 1.6.0, which cannot report what an access key may do."""
 
-    def test_an_edit_works_without_a_report(self):
+    def test_an_edit_works_without_a_report_if_it_is_forced(self):
         store = self.local_machine(tls=True)
         store.program = build_release(RELEASE_1_6) + "/larder"
         store.start("disk", *Secret().options)
         store.run_larder("key", "add", "ann", "--bucket", "photos")
 
-        update = store.run_larder("key", "add", "ann", "--update", "--policy", "readonly")
+        command = "key", "add", "ann", "--update", "--policy", "readonly"
+        self.assertIn("add --force", store.run_larder(*command, exit_status=1).stderr)
+
+        update = store.run_larder(*command, "--force")
 
         self.assertIn("in the store", update.stdout)
         self.assertIn("could not tell", update.stderr)

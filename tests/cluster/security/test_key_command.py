@@ -40,19 +40,20 @@ class KeyCommandTest(unittest.TestCase):
         self.assertEqual(refusal.stdout, "")
         self.assertEqual(self.file.read_bytes(), before)
 
-    def test_a_policy_that_replaces_a_bucket_gets_a_warning(self):
+    def test_a_policy_replaces_a_bucket_only_with_force(self):
         self.run_key("add", "app", "--bucket", "photos")
+        update = "add", "app", "--update", "--policy", "readonly"
 
-        update = self.run_key("add", "app", "--update", "--policy", "readonly")
+        self.assert_refused(*update, exit_status=1, says="no longer be limited to /photos/")
 
-        self.assertIn("no longer limited to /photos/", update.stderr)
+        self.run_key(*update, "--force")
+        self.assertIn("policies=readonly", self.file.read_text())
 
-    def test_a_group_that_replaces_a_bucket_gets_a_warning(self):
+    def test_a_group_that_would_replace_a_bucket_is_refused(self):
         self.file.write_text("app s read /photos/\npolicy#group#all s download #+iam policies=readonly\n")
 
-        update = self.run_key("add", "app", "--update", "--policy", "none", "--group", "all")
-
-        self.assertIn("no longer limited to /photos/", update.stderr)
+        self.assert_refused("add", "app", "--update", "--policy", "none", "--group", "all",
+                            exit_status=1, says="no longer be limited to /photos/")
 
     def test_a_removal_warns_of_a_line_that_may_block_the_reload(self):
         # The line of "ann" has both a prefix and policies, which a master refuses in a new or changed line.
@@ -85,12 +86,15 @@ class KeyCommandTest(unittest.TestCase):
     def test_loose_spellings_are_accepted_and_listed_in_their_normal_form(self):
         self.run_key("add", "app")
 
-        addition = self.run_key("add", "cdn", "--json", "--permissions", "Download, write",
-                                "--bucket", "a,s3://b/", "--prefix", "s3://c", "--prefix", "d/my files/")
+        # The prefix "d/my files/" is in the bucket "d". The refusal shows how to put it into "a".
+        command = ("add", "cdn", "--json", "--permissions", "Download, write",
+                   "--bucket", "a,s3://b/", "--prefix", "s3://c", "--prefix", "d/my files/")
+        self.assert_refused(*command, exit_status=2, says=r" --prefix s3://a/d/my\ files/ ")
+
+        addition = self.run_key(*command, "--force")
         self.run_key("add", "Anonymous", "--bucket", "public")
 
-        # The prefix "d/my files/" is in the bucket "d". The only warning shows how to put it into "a".
-        self.assertRegex(addition.stderr, r"\Alarder: warning: .* --prefix s3://a/d/my\\ files/, .*\n\Z")
+        self.assertEqual(addition.stderr, "")
         self.assertIn("cdn %s " % addition.json()["secret_key"], self.file.read_text())
         self.assertEqual(self.run_key("list", "--json").json(), [
             {"access_key": "app", "permissions": ["read", "write"], "prefixes": []},

@@ -186,6 +186,8 @@ static bool parse_add_options(struct key_command *key)
         !account_options_prefixes(&key->buckets, true, &wanted->prefixes, why) ||
         !account_options_prefixes(&key->prefixes, false, &wanted->prefixes, why))
         return refuse_value(key);
+    if (!key->force && !key_add_check_prefixes(key))
+        return false;
     if (key->expires &&
         !account_options_expiry("--expires", key->expires, &wanted->expires_ms, why))
         return refuse_value(key);
@@ -404,8 +406,8 @@ int key_run(int argc, char **argv)
         {"rotate", 0, OPTION_FLAG, &key.rotate, 0, 0, NULL, NULL,
          "give an existing access key a new secret key"},
         {"force", 0, OPTION_FLAG, &key.force, 0, 0, NULL, NULL,
-         "allow removing or restricting the last access key with admin or keys; import despite "
-         "missing bucket policies or tags"},
+         "allow a change that may grant more than it seems to, or that removes or restricts the "
+         "last access key with admin or keys; import despite missing bucket policies or tags"},
         {"json", 0, OPTION_FLAG, &key.json, 0, 0, NULL, NULL,
          "print JSON (add, list, show and rotate-all)"},
     };

@@ -131,12 +131,12 @@ static void note_missing_buckets(const struct key_command *key)
         output_note(buf_text(&note));
 }
 
-/* Warns if a --prefix looks like a folder of the --bucket, because the two options add up. */
-static void warn_of_prefix_beside_bucket(const struct key_command *key)
+/* The two options add up, so a --prefix that looks like a folder of the --bucket limits nothing. */
+bool key_add_check_prefixes(const struct key_command *key)
 {
     SCOPED_BUF buckets = BUF_INIT, why = BUF_INIT;
     if (!account_options_prefixes(&key->buckets, true, &buckets, &why) || !buckets.len)
-        return;
+        return true;
 
     const char *first = buckets.data + strlen(" /");
     for (size_t i = 0; i < key->prefixes.count; i++) {
@@ -152,29 +152,13 @@ static void warn_of_prefix_beside_bucket(const struct key_command *key)
 
         buf_addf(&url, "s3://%.*s%s", is_inside ? 0 : (int)strcspn(first, " "), first, path);
         add_option(&advice, "--prefix", buf_text(&url));
-        output_error("warning: --prefix adds to --bucket, so this access key covers the whole "
-                     "bucket, and also s3://%s. To limit it to a folder, repeat the command with "
-                     "--update%s, and without --bucket",
+        output_error("key: --prefix adds to --bucket, so this access key would cover the whole "
+                     "bucket, and also s3://%s. To limit it to a folder, use%s without --bucket. "
+                     "To grant both, add --force",
                      path, buf_text(&advice));
-        return;
+        return false;
     }
-}
-
-/* Only a master can tell what an edit gains, so for a file, this just names a dropped limit. */
-static void warn_of_dropped_limit(const struct key_command *key)
-{
-    const struct account_text *before = &key->before.account;
-    const char *policies = key->wanted.details[DETAIL_POLICIES];
-    const char *groups = key->wanted.details[DETAIL_GROUPS];
-    bool gets_policies = (policies && *policies) || (groups && *groups);
-    bool was_limited = before->prefixes.len || before->permissions == RIGHT_POLICY;
-    if (!gets_policies || !was_limited)
-        return;
-
-    SCOPED_BUF scope = BUF_INIT;
-    output_error("warning: '%s' is no longer limited to %s, but by its new policies or groups. A "
-                 "built-in policy covers all buckets",
-                 key->name, key_command_scope(before, &scope));
+    return true;
 }
 
 /* Points out the consequences that the user may not expect. */
@@ -182,9 +166,6 @@ static void print_notes(const struct key_command *key)
 {
     if (key->client)
         key_show_gains(&key->preview);
-    else
-        warn_of_dropped_limit(key);
-    warn_of_prefix_beside_bucket(key);
     if (key->warning.len)
         output_error("warning: %s", key->warning.data);
 

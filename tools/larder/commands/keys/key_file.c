@@ -8,6 +8,7 @@
 #include "common/access/accounts/account_merge.h"
 #include "common/access/accounts/account_request.h"
 #include "common/access/accounts/account_slips.h"
+#include "common/access/accounts/credentials.h"
 #include "common/access/accounts/credentials_edit.h"
 #include "common/access/accounts/revision_line.h"
 #include "common/base/files/file_advice.h"
@@ -147,6 +148,26 @@ static bool check_links_in_file(struct key_command *key)
     return ok;
 }
 
+/* Refuses to replace an account's limits with policies or groups. Only a master can tell whether
+ * these cover more. */
+static bool check_keeps_limit(struct key_command *key)
+{
+    const struct account_text *before = &key->before.account;
+    const char *policies = key->wanted.details[DETAIL_POLICIES];
+    const char *groups = key->wanted.details[DETAIL_GROUPS];
+    bool gets_policies = (policies && *policies) || (groups && *groups);
+    bool was_limited = before->prefixes.len || before->permissions == RIGHT_POLICY;
+    if (!gets_policies || !was_limited || key->force)
+        return true;
+
+    SCOPED_BUF scope = BUF_INIT;
+    buf_addf(&key->why,
+             "'%s' was not changed, because it would no longer be limited to %s, and its new "
+             "policies or groups may cover all buckets. If you mean that, add --force",
+             key->name, key_command_scope(before, &scope));
+    return false;
+}
+
 bool key_file_add(struct key_command *key, bool changes)
 {
     if (!key_file_load(key, changes))
@@ -160,6 +181,8 @@ bool key_file_add(struct key_command *key, bool changes)
         buf_adds(&key->why, conflict);
         return false;
     }
+    if (!check_keeps_limit(key))
+        return false;
 
     SCOPED_BUF line = BUF_INIT;
     account_text_compose(&line, key->name, &key->wanted, &key->before.account);

@@ -102,6 +102,27 @@ bool key_store_names_gains(const struct key_command *key)
            key->groups.count || key->expires;
 }
 
+/* Explains why the preview has withheld a change. If the preview has failed, a plain request finds
+ * the cause, and turns to the file if the store is unavailable. */
+static void explain_withheld(struct key_command *key)
+{
+    if (!key->preview.has_failed) {
+        buf_addf(&key->why,
+                 "'%s' was not changed, because it would no longer be limited to its buckets. If "
+                 "you mean that, add --force. ",
+                 key->name);
+        preview_add_gains(&key->why, &key->preview);
+        return;
+    }
+
+    SCOPED_JSON *state = key_store_call(key, (struct accounts_call){.query = "revision"});
+    if (state)
+        buf_addf(&key->why,
+                 "'%s' was not changed, because the master could not tell whether it would stay "
+                 "limited to its buckets. Try again, or add --force",
+                 key->name);
+}
+
 bool key_store_change(struct key_command *key, enum account_action action)
 {
     const struct account_change change = {.action = action,
@@ -114,8 +135,15 @@ bool key_store_change(struct key_command *key, enum account_action action)
     if (action != ACCOUNT_REMOVE && key_store_names_gains(key))
         call.preview = &key->preview;
 
+    /* Policies and groups replace the former limits, without naming the buckets that they open. */
+    bool replaces_limits = key->policies.count || key->groups.count;
+    if (action == ACCOUNT_UPDATE && replaces_limits && !key->force)
+        key->preview.withhold = WITHHOLD_IF_LIMIT_DROPS;
+
     bool ok = accounts_apply(key->client, &change, &call, &key->after.account, &key->why);
-    if (call.was_unavailable && key->path)
+    if (key->preview.was_withheld)
+        explain_withheld(key);
+    else if (call.was_unavailable && key->path)
         turn_to_file(key);
 
     if (ok) {
