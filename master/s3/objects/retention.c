@@ -220,12 +220,24 @@ void s3_get_legal_hold(struct s3 *s3)
         s3_find_properties_eager(s3, send_legal_hold);
 }
 
+static void lift_legal_hold(struct s3 *s3, const struct stored *object)
+{
+    if (s3_may_lift_hold(s3, object))
+        s3_change_property(s3, PROPERTY_LEGAL_HOLD, "OFF", 200);
+    else
+        s3_fail(s3, ST_DENIED,
+                "lifting a legal hold needs the admin permission, or a policy that allows "
+                "s3:PutObjectLegalHold");
+}
+
 static void legal_hold_parsed(struct s3 *s3, const struct xml *root)
 {
-    if (xml_has_shape(root, "Status") && is_hold_status(xml_text(root, "Status")))
-        s3_change_property(s3, PROPERTY_LEGAL_HOLD, xml_text(root, "Status"), 200);
-    else
+    if (!xml_has_shape(root, "Status") || !is_hold_status(xml_text(root, "Status")))
         s3_refuse(s3, S3_MalformedXML, "a LegalHold must have the Status ON or OFF");
+    else if (xml_has_text(root, "Status", "ON"))
+        s3_change_property(s3, PROPERTY_LEGAL_HOLD, "ON", 200);
+    else
+        s3_find_properties_eager(s3, lift_legal_hold);
 }
 
 void s3_put_legal_hold(struct s3 *s3)

@@ -254,6 +254,30 @@ class Stores(LockTest, ShardsTest):
         admin = endpoint_of(store.master, account=ADMIN)
         self.expect(admin.delete(self.object_key, BYPASS, versionId=version), 204)
 
+    def test_lifting_a_legal_hold_needs_admin_or_a_policy(self):
+        store = self.store_with_credentials(account=APP)
+        app, admin = self.s3, endpoint_of(store.master, account=ADMIN)
+        version = self.put()
+
+        # An access key with "write" can set a hold, but cannot lift it.
+        self.ok(self.put_legal_hold("ON"))
+        self.assert_denied(self.put_legal_hold("OFF"))
+        self.assert_denied(self.put_legal_hold("OFF", versionId=version))
+        self.is_locked(version)
+
+        # The administrator can lift it.
+        self.s3 = admin
+        self.ok(self.put_legal_hold("OFF"))
+        self.ok(self.put_legal_hold("ON"))
+
+        # So can the access key, once the bucket's policy allows that.
+        allow = {"Effect": "Allow", "Principal": {"AWS": APP[0]}, "Action": "s3:PutObjectLegalHold",
+                 "Resource": f"arn:aws:s3:::{self.bucket.removeprefix('/')}/*"}
+        self.expect(admin.put(self.bucket, json.dumps({"Statement": [allow]}).encode(), policy=""), 204)
+        self.s3 = app
+        self.ok(self.put_legal_hold("OFF"))
+        self.expect(app.delete(self.object_key, versionId=version), 204)
+
     def test_delete_objects_needs_each_permission_for_the_key_and_not_only_for_the_bucket(self):
         self.store_with_credentials(account=ADMIN)
         version = self.put({MODE: "GOVERNANCE", UNTIL: LATE})

@@ -132,6 +132,11 @@ FAKE(bool, s3_may, const struct s3 *s3 UNUSED, enum right right, const struct ke
     return right != RIGHT_ADMIN || row->is_admin;
 }
 
+FAKE(bool, s3_may_lift_hold, const struct s3 *s3 UNUSED, const struct stored *object UNUSED)
+{
+    return row->denied != ACTION_PutObjectLegalHold;
+}
+
 FAKE(enum status, old_servers_check, struct master *master UNUSED, char why[OLD_SERVERS_WHY] UNUSED)
 {
     return row->old_servers;
@@ -418,6 +423,12 @@ START_TEST(a_change_of_a_lock_is_submitted_only_if_it_is_valid)
          .body = HOLD_XML("OFF"),
          .stored = HELD,
          .trace = PROPERTY_LEGAL_HOLD "=OFF 200 "},
+        {.name = "release without the permission",
+         .handler = s3_put_legal_hold,
+         .body = HOLD_XML("OFF"),
+         .stored = HELD,
+         .denied = ACTION_PutObjectLegalHold,
+         .error = S3_AccessDenied},
         {.name = "an unknown status",
          .handler = s3_put_legal_hold,
          .body = HOLD_XML("on and off"),
