@@ -189,6 +189,22 @@ static bool condition_holds(const struct settings_change *change,
     return !change->is_conditional || before->number == change->if_number;
 }
 
+static bool sets_nothing(const struct settings_change *change)
+{
+    for (enum setting i = 0; i < SETTING_COUNT; i++)
+        if (change->text[i])
+            return false;
+    return true;
+}
+
+/* Returns true if the change is meant to replace lost settings. A change of one setting is not,
+ * because it would drop all the others, such as a Deny or a default retention. */
+static bool accepts_loss(const struct settings_change *change)
+{
+    return change->text[SETTING_ACCOUNTS] ||
+           (sets_nothing(change) && !change->clear && !change->is_conditional);
+}
+
 /* Builds `value`, and makes it the source of the PUT. Returns ST_EXISTS if nothing would change,
  * unless the PUT is needed to outrank a failed one. The number is at least the time, because a
  * rebuilt index may not know all earlier numbers. */
@@ -197,8 +213,9 @@ static enum status merge(struct changing *changing, const struct record *rec)
     const struct bucket_settings *before = current(changing);
     const char *text[SETTING_COUNT];
 
-    /* Lost settings stay unknown until they are set again. */
-    if (before->unknown && !(before->outdated && record_is_lost(rec))) {
+    /* Lost settings stay unknown until they are given up. */
+    bool replaces_lost = before->outdated && record_is_lost(rec) && accepts_loss(&changing->change);
+    if (before->unknown && !replaces_lost) {
         explain(changing, SETTINGS_UNKNOWN);
         return ST_LAGGING;
     }
@@ -396,10 +413,7 @@ static bool has_failed_write(const struct changing *changing)
 /* Returns true if the change has no effect, and cannot be the repetition of one that had. */
 static bool is_trivial(const struct settings_change *change, const struct bucket_settings *known)
 {
-    bool sets_nothing = true;
-    for (enum setting i = 0; i < SETTING_COUNT; i++)
-        sets_nothing &= !change->text[i];
-    return (!known->number || change->clear || sets_nothing) &&
+    return (!known->number || change->clear || sets_nothing(change)) &&
            settings_change_is_void(change, known);
 }
 

@@ -353,8 +353,7 @@ static void change_bucket_acl(struct s3 *s3, const struct xml *document)
     bool is_private = acl_is_private(acl_in(&acl));
     if (!is_private && !s3_may_share(s3, ACTION_PutBucketAcl, NULL))
         s3_fail(s3, ST_DENIED, NEEDS_POLICY_ACTION);
-    else if (s3_may_replace_lost_settings(s3) ||
-             s3_allows(s3, ACTION_PutBucketAcl, s3->key.bytes, s3->key.len))
+    else if (s3_allows(s3, ACTION_PutBucketAcl, s3->key.bytes, s3->key.len))
         s3_change_settings(s3, &(struct settings_change){.text[SETTING_ACL] = acl.data}, 200);
     else if (!previous.len && is_private)
         s3_respond(s3, 200);

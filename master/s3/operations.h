@@ -53,6 +53,8 @@ void s3_put_empty_setting(struct s3 *s3);
 void s3_put_notification(struct s3 *s3);
 void s3_put_policy(struct s3 *s3);
 void s3_delete_setting(struct s3 *s3);
+/* Handles PUT /BUCKET?give-up-lost-settings, which is not part of S3. */
+void s3_give_up_settings(struct s3 *s3);
 /* Returns the name of the bucket setting that the query names, or NULL. */
 const char *s3_named_setting(const struct s3 *s3);
 /* Returns the action for reading or deleting that setting, or S3_NO_ACTION if S3 has none. */

@@ -246,6 +246,16 @@ static void policy_read(struct s3 *s3, const char *text)
         s3_change_settings(s3, &(struct settings_change){.text[SETTING_POLICY] = text}, 204);
 }
 
+/* An empty change replaces lost settings, and leaves any others as they are. */
+void s3_give_up_settings(struct s3 *s3)
+{
+    if (s3_may_replace_lost_settings(s3))
+        s3_change_settings(s3, &(struct settings_change){0}, 200);
+    else
+        s3_refuse(s3, S3_InvalidBucketState,
+                  "The bucket's settings are not lost, so there is nothing to give up");
+}
+
 void s3_put_policy(struct s3 *s3)
 {
     s3_read_setting(s3, SETTING_POLICY, policy_read);

@@ -17,7 +17,6 @@ from harness import key_of_path, start_together
 from locks import versioning
 from rebuilds import RebuildTest, tagging
 from s3 import corrupt_start, endpoint_of, files_of, text
-from s3_stores import ROOT, credentials
 from sessions import policy, statement
 from waiting import wait_for, wait_for_log
 
@@ -85,7 +84,12 @@ class LostSidecars(RebuildTest):
         self.expect(store.delete(self.other + "/k"), 503)
         store.run_larder("verify", exit_status=1)
 
-        # Setting the hold and the versioning again makes the store healthy.
+        # A change of one setting would drop the bucket's other settings, so it is refused too.
+        self.expect(self.s3.put(self.other, versioning("Enabled"), versioning=""), 503)
+        self.expect(self.s3.delete(self.other, lifecycle=""), 503)
+
+        # Giving up the settings, and setting the hold and the versioning again, makes the store healthy.
+        store.run_larder("bucket", self.other, "--allow-loss")
         self.ok(self.put_legal_hold("ON"))
         self.is_locked(self.version)
         self.ok(self.s3.put(self.other, versioning("Enabled"), versioning=""))
@@ -102,17 +106,22 @@ class LostSidecars(RebuildTest):
         self.rebuild(self.cluster)
         self.assertEqual(text(self.read_back(self.other, versioning=""), "Status"), "Enabled")
 
-    def test_deleting_a_setting_replaces_lost_settings_with_credentials_too(self):
+    def test_only_an_admin_gives_up_settings_and_only_if_they_are_lost(self):
         store = self.cluster
         self.quarantine_and_rebuild(self.files)
 
-        # The store gets credentials, and an admin deletes one setting of the bucket.
         store.master.stop()
-        store.master.argv += credentials(self)
+        store.master.argv += ["--credentials", file_with("root pw admin\napp pw read,write\n")]
         store.start_master()
-        admin = endpoint_of(store.master, account=ROOT)
-        self.patiently(lambda: admin.delete(self.other, lifecycle=""), 204)
+        admin, app = (endpoint_of(store.master, account=(name, "pw")) for name in ("root", "app"))
+
+        self.expect(app.put(self.other, give_up_lost_settings=""), 503)
+        self.patiently(lambda: admin.put(self.other, give_up_lost_settings=""), 200)
         self.ok(admin.get(self.other, versioning=""))
+
+        # The other bucket's settings are intact, and stay.
+        self.patiently(lambda: admin.put(self.bucket, give_up_lost_settings=""), 409)
+        self.ok(admin.get(self.bucket, object_lock=""))
 
     def test_lost_tags_do_not_lift_a_users_deny(self):
         store = self.cluster

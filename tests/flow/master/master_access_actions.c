@@ -99,6 +99,7 @@ static const struct need {
     {"GET /b/?policy", "GetBucketPolicy", .senders = ADMINS},
     {"PUT /b/?policy", "PutBucketPolicy", .senders = ADMINS},
     {"PUT /b/?create-with-policy", "PutBucketPolicy", .senders = ADMINS},
+    {"PUT /b/?give-up-lost-settings", "PutBucketPolicy", .senders = ADMINS},
     {"DELETE /b/?policy", "DeleteBucketPolicy", .senders = ADMINS},
     {"GET /b/?policyStatus", "GetBucketPolicyStatus", .senders = MEMBERS},
     {"GET /b/?location", "GetBucketLocation", .senders = MEMBERS},

@@ -15,7 +15,7 @@
 
 struct bucket_options {
     char *master;
-    bool json, create, remove;
+    bool json, create, remove, allow_loss;
     char *texts[BUCKET_FIELDS]; /* The value of each field's option, or NULL. */
 };
 
@@ -348,6 +348,18 @@ static bool change_bucket(struct job *job)
     return changed;
 }
 
+static bool give_up_settings(struct job *job)
+{
+    job->action = "give up the lost settings of ";
+    if (!buckets_give_up_settings(job->client, job->bucket, &job->why))
+        return false;
+
+    buf_addf(&job->out, "gave up the lost settings of %s\n", job->bucket);
+    buf_adds(&job->note, "The bucket has no policy, versioning or object lock. Set its settings "
+                         "again before you start its clients.");
+    return true;
+}
+
 static bool remove_bucket(struct job *job)
 {
     job->action = "remove ";
@@ -420,8 +432,11 @@ static bool check_options(const struct job *job, char *const *args, int count)
     else if (count > 1)
         output_error("give only one bucket, and put a value that has spaces in quotes. There are "
                      "no subcommands; an example is 'larder bucket photos --create --quota 10G'");
-    else if (!count && (changes || options->remove))
+    else if (!count && (changes || options->remove || options->allow_loss))
         output_error("the bucket's name is missing, as in 'larder bucket photos --create'");
+    else if (options->allow_loss && (changes || options->remove || options->json))
+        output_error("--allow-loss cannot be combined with other options. Give up the lost "
+                     "settings first, and then set them again");
     else if (options->remove && changes)
         output_error("--remove cannot be combined with --create or with a setting");
     else if (options->json && (changes || options->remove))
@@ -448,8 +463,8 @@ static bool keep_trying(struct job *job, bool (*attempt)(struct job *job))
  * the store has a bucket of that name. Finding that out takes a request. */
 static bool means_list(const struct job *job)
 {
-    return !job->options->create && !job->options->remove && !job->has_changes &&
-           text_is_one_of("list|ls", job->bucket) &&
+    return !job->options->create && !job->options->remove && !job->options->allow_loss &&
+           !job->has_changes && text_is_one_of("list|ls", job->bucket) &&
            s3_url_bucket_is_missing(job->client, job->bucket);
 }
 
@@ -463,6 +478,8 @@ static int run_job(struct job *job)
 
     if (!*job->bucket)
         done = keep_trying(job, list_buckets);
+    else if (options->allow_loss)
+        done = keep_trying(job, give_up_settings);
     else if (options->remove)
         done = keep_trying(job, remove_bucket);
     else if (options->create || job->has_changes)
@@ -557,6 +574,9 @@ int bucket_run(int argc, char **argv)
         {"json", 'j', OPTION_FLAG, &bucket.json, 0, 0, NULL, NULL, "print one JSON document"},
         {"create", 0, OPTION_FLAG, &bucket.create, 0, 0, NULL, NULL, "create the bucket"},
         {"remove", 0, OPTION_FLAG, &bucket.remove, 0, 0, NULL, NULL, "remove the empty bucket"},
+        {"allow-loss", 0, OPTION_FLAG, &bucket.allow_loss, 0, 0, NULL, NULL,
+         "serve a bucket whose settings are lost, without its policy, object lock and other "
+         "settings"},
         FIELD_OPTION(BUCKET_VERSIONING, "on|off",
                      "keep overwritten and deleted objects; without a value, it means 'on'"),
         FIELD_OPTION(BUCKET_RETENTION, "PERIOD", "lock new versions: 30d, or compliance:30d"),

@@ -256,6 +256,11 @@ bool buckets_make(struct client *client, const char *name, struct buf *why)
     return bucket_route_change(client, "PUT", name, NULL, NULL, why);
 }
 
+bool buckets_give_up_settings(struct client *client, const char *name, struct buf *why)
+{
+    return bucket_route_change(client, "PUT", name, "give-up-lost-settings", NULL, why);
+}
+
 bool buckets_remove(struct client *client, const char *name, struct buf *why)
 {
     return bucket_route_change(client, "DELETE", name, NULL, NULL, why);

@@ -71,6 +71,8 @@ bool buckets_exists(struct client *client, const char *name, bool *exists,
                     struct buf *why) MUST_CHECK;
 /* Creates a bucket. As in S3, this also succeeds if the bucket exists. */
 bool buckets_make(struct client *client, const char *name, struct buf *why) MUST_CHECK;
+/* Lets the store serve a bucket whose settings are lost, without any settings. */
+bool buckets_give_up_settings(struct client *client, const char *name, struct buf *why) MUST_CHECK;
 /* Removes an empty bucket with its settings, and aborts its multipart uploads. */
 bool buckets_remove(struct client *client, const char *name, struct buf *why) MUST_CHECK;
 
