@@ -27,6 +27,10 @@
     "the policies of this access key have MinIO's meaning, so an ACL that shares something needs " \
     "s3:PutBucketPolicy for the bucket; see larder-policies(7)"
 
+#define NEEDS_ACLS_ON                                                                              \
+    "only an admin can make an object public, because the bucket does not have ACLs turned on. "   \
+    "To turn them on, see larder-policies(7), 'ACLs'"
+
 static const struct {
     const char *name;
     enum acl_permission permission;
@@ -218,6 +222,14 @@ static bool is_default(struct acl acl)
            grant.permission == ACL_FULL_CONTROL && at == acl.len;
 }
 
+/* Returns true if the ACL would publish an object, although no admin has asked for that or has
+ * turned ACLs on. The sender's policies do not count, because many of them simply allow s3:*. */
+static bool publishes_unasked(const struct s3 *s3, struct acl acl)
+{
+    return acl_is_public(acl) && bucket_acl_use(s3_settings(s3)) == ACLS_UNDECIDED &&
+           !s3_may(s3, RIGHT_ADMIN, &s3->key);
+}
+
 static void warn_of_private_upload(const struct s3 *s3)
 {
     static atomic_flag warned = ATOMIC_FLAG_INIT;
@@ -264,6 +276,8 @@ bool s3_collect_acl(struct s3 *s3, struct buf *lines)
     else if (!s3_allows_with_upload(s3, ACTION_PutObjectAcl))
         s3_deny_extra(s3, ACTION_PutObjectAcl,
                       "an upload with this ACL needs the permission s3:PutObjectAcl");
+    else if (publishes_unasked(s3, acl_in(&acl)))
+        s3_fail(s3, ST_DENIED, NEEDS_ACLS_ON);
     else
         return s3_check(s3, stored_headers_add(lines, PROPERTY_ACL, acl.data), NULL);
     return false;
@@ -401,6 +415,8 @@ static void change_object_acl(struct s3 *s3, const struct stored *object)
         s3_fail(s3, ST_DENIED, why_not_shared(s3));
     else if (shares && !s3_may_share(s3, ACTION_PutObjectAcl, object))
         s3_fail(s3, ST_DENIED, NEEDS_POLICY_ACTION);
+    else if (publishes_unasked(s3, acl_in(&acl)))
+        s3_fail(s3, ST_DENIED, NEEDS_ACLS_ON);
     else
         s3_change_property(s3, PROPERTY_ACL, is_default(acl_in(&acl)) ? "" : acl.data, 200);
 }

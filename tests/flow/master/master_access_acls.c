@@ -8,6 +8,7 @@
  * the result with the row's `outcome`. The sender (`by`) is anonymous by default, and the bucket is
  * "b". access_fixture.h lists the access keys and the other members of a row.
  */
+#include "master/buckets/acl_input.h"
 #include "tests/flow/master/access_fixture.h"
 
 /* Concludes with the ACL header that an upload would store, or with "" if it would store none. */
@@ -400,6 +401,56 @@ START_TEST(sharing_an_object_needs_permission_to_read_it_or_a_grant_to_change_it
 }
 END_TEST
 
+#define WITH_GRANT_TO_EVERYONE "\nx-amz-grant-read: uri=" ACL_URI_EVERYONE
+
+START_TEST(only_an_admin_publishes_an_object_until_acls_are_on)
+{
+    static const struct row rows[] = {
+        {.name = "a writer cannot publish an object",
+         .outcome = REFUSED,
+         .request = PUT "?acl" WITH_PUBLIC_ACL,
+         .by = "writer",
+         .then = run_real_handler,
+         .why = "ACLs turned on"},
+        {.name = "a writer cannot share a version with all access keys",
+         .outcome = REFUSED,
+         .request = PUT "?acl&" VERSION "\nx-amz-acl: authenticated-read",
+         .by = "writer",
+         .then = run_real_handler},
+        {.name = "a writer cannot publish an upload with a grant",
+         .outcome = REFUSED,
+         .request = PUT WITH_GRANT_TO_EVERYONE,
+         .by = "writer",
+         .then = collect_upload_acl,
+         .why = "ACLs turned on"},
+        {.name = "a policy that allows everything does not suffice",
+         .outcome = REFUSED,
+         .request = PUT "?acl" WITH_PUBLIC_ACL,
+         .aws = ALLOW(EVERYTHING),
+         .then = run_real_handler},
+        {.name = "the bucket's admin may publish an object",
+         .outcome = OWNED("owner", "READ:*all"),
+         .request = PUT "?acl" WITH_PUBLIC_ACL,
+         .by = "owner",
+         .then = run_real_handler},
+        {.name = "the bucket's admin may publish an upload with a grant",
+         .outcome = STORED("owner READ:*all"),
+         .request = PUT WITH_GRANT_TO_EVERYONE,
+         .by = "owner",
+         .then = collect_upload_acl},
+        {.name = "a writer may publish an object if ACLs are on",
+         .outcome = OWNED("writer", "READ:*all"),
+         .request = PUT "?acl" WITH_PUBLIC_ACL,
+         .by = "writer",
+         .ownership = ACLS_ON,
+         .then = run_real_handler},
+    };
+
+    FOR_EACH (row, rows)
+        expect(row);
+}
+END_TEST
+
 START_TEST(only_an_admin_creates_a_shared_bucket)
 {
     static const struct row rows[] = {
@@ -556,6 +607,7 @@ int main(void)
         a_private_acl_is_refused_if_anonymous_would_still_have_access,
         the_settings_of_a_bucket_can_forbid_an_acl,
         sharing_an_object_needs_permission_to_read_it_or_a_grant_to_change_its_acl,
+        only_an_admin_publishes_an_object_until_acls_are_on,
         only_an_admin_creates_a_shared_bucket,
         a_block_refuses_only_new_public_settings,
         a_switch_of_a_block_must_be_true_or_false,
