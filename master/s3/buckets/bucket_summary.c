@@ -131,6 +131,9 @@ static void write_public(struct credentials *credentials, const struct bucket_se
     if (!restricted && policy_is_public(policy)) {
         json_put_text(out, NULL, "policy");
         writes |= policy_lets_everyone_write(policy);
+    } else if (!policy_is_public(policy) && policy_admits_everyone(policy)) {
+        json_put_text(out, NULL, "policy-addresses");
+        writes |= policy_lets_everyone_write(policy);
     }
 
     if (!public_access_has(settings, IGNORE_PUBLIC_ACLS) && acl_is_public(bucket_acl(settings))) {
@@ -145,6 +148,9 @@ static void write_public(struct credentials *credentials, const struct bucket_se
 
     json_close_array(out);
     json_put_bool(out, "public_writes", writes);
+    json_put_bool(out, "ignores_object_acls",
+                  bucket_acl_use(settings) == ACLS_OFF ||
+                      public_access_has(settings, IGNORE_PUBLIC_ACLS));
 }
 
 static void write_settings(const struct summary *summary, const struct row *row, struct buf *out)

@@ -87,18 +87,42 @@ class SecuredTest(BucketCommandTest):
         self.assertEqual(shown["public"], reasons)
         self.assertEqual(shown["public_writes"], is_writable)
 
-    def test_the_note_that_acls_were_not_examined_goes_to_stderr(self):
+    def test_a_bucket_is_private_only_while_no_object_is_public(self):
+        self.ok(self.s3.put(self.bucket + "/private", b"a"))
+        self.ok(self.s3.put(self.bucket + "/shared", b"a", {"x-amz-grant-read": "id=reader"}))
         shown = self.run_bucket(self.name)
-
         self.assertTrue(shown.stdout.endswith("Public: no\n"), shown)
-        self.assertIn("were not examined", shown.stderr)
+        self.assertEqual(shown.stderr, "")
 
-    def test_the_note_about_acls_is_left_out_if_public_acls_are_ignored(self):
+        self.ok(self.s3.put(self.bucket + "/shared", None, {"x-amz-acl": "public-read"}, acl=""))
+
+        self.assertIn("Public: yes (ACL of an object)\n", self.run_bucket(self.name).stdout)
+        self.assertRegex(self.run_bucket().stdout, rf"\n{self.name} .* yes \(ACL of an object\)\n")
+        self.assert_public_state(self.name, reasons=["object-acl"], is_writable=False)
+
+    def test_a_bucket_whose_objects_cannot_be_examined_is_private_only_if_it_ignores_their_acls(self):
+        deny = {"Effect": "Deny", "Principal": "*", "Action": "s3:ListBucketVersions",
+                "Resource": f"arn:aws:s3:::{self.name}"}
+        self.put_document(self.bucket, json.dumps({"Statement": [deny]}), policy="")
+
+        shown = self.run_bucket(self.name)
+        self.assertTrue(shown.stdout.endswith("Public: not by its settings\n"), shown)
+        self.assertIn("not all examined", shown.stderr)
+        self.assert_public_state(self.name, reasons=None, is_writable=None)
+
         self.set_public_access_block(self.bucket, "IgnorePublicAcls")
 
         shown = self.run_bucket(self.name)
-
+        self.assertTrue(shown.stdout.endswith("Public: no\n"), shown)
         self.assertEqual(shown.stderr, "")
+
+    def test_a_policy_that_admits_everyone_from_some_addresses_makes_a_bucket_public(self):
+        statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:PutObject",
+                     "Resource": f"arn:aws:s3:::{self.name}/*",
+                     "Condition": {"IpAddress": {"aws:SourceIp": "192.0.2.0/24"}}}
+        self.put_document(self.bucket, json.dumps({"Statement": [statement]}), policy="")
+
+        self.assert_public_state(self.name, reasons=["policy-addresses"], is_writable=True)
 
     def test_a_new_bucket_gets_every_setting_and_loses_it_again(self):
         name = "create"  # The command must not mistake this name for an action.
@@ -304,9 +328,10 @@ class SecuredTest(BucketCommandTest):
         # A reader does not see the uploads.
         self.assertEqual(self.listing(user="reader")["listed"], {**expected, "upload_bytes": None})
 
-        # An access key for a prefix sees only that bucket, and no totals.
+        # An access key for a prefix sees only that bucket, and neither totals nor all objects' ACLs.
         no_totals = {"objects": None, "bytes": None, "version_bytes": None, "upload_bytes": None}
-        self.assertEqual(self.listing(user="partial"), {"listed": {**expected, **no_totals}})
+        not_examined = {"public": None, "public_writes": None}
+        self.assertEqual(self.listing(user="partial"), {"listed": {**expected, **no_totals, **not_examined}})
         self.assertIn("may not list all of it", self.run_bucket(user="partial").stderr)
         summary_of_prefix = self.cluster.url + "/admin/buckets/?summary&prefix=a/"
         self.expect(fetch("GET", summary_of_prefix, None, basic("partial:secret")), 400)

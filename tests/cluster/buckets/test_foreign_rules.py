@@ -188,26 +188,36 @@ class ForeignRuleTest(S3Test):
 
     def check_closing_keeps_restricted_statements(self, close):
         for_one_user = self.statement("GetObject", "/*", Principal={"AWS": ["reader"]})
-        for_one_network = self.statement("GetObject", "/*",
-                                         Condition={"IpAddress": {"aws:SourceIp": "192.0.2.0/24"}})
         statements_by_state = {"on": self.opening_the_bucket(), "partly": self.opening_a_folder()}
 
         for state, public_statements in statements_by_state.items():
             with self.subTest(state):
-                self.put_policy(for_one_user, *public_statements, for_one_network)
+                self.put_policy(for_one_user, *public_statements)
                 self.assertEqual(self.console_value("public"), state)
 
                 close()
 
                 self.assert_nothing_is_public()
                 self.assertEqual(self.console_value("public"), "off")
-                self.assertEqual(self.stored_statements(), [for_one_user, for_one_network])
+                self.assertEqual(self.stored_statements(), [for_one_user])
 
     def test_the_command_closes_the_downloads_of_mc(self):
         self.check_closing_keeps_restricted_statements(lambda: self.run_bucket("--public", "off"))
 
     def test_the_console_closes_the_downloads_of_mc(self):
         self.check_closing_keeps_restricted_statements(lambda: self.save_in_console("public", "off"))
+
+    def test_a_statement_for_everyone_in_one_network_stays_and_keeps_the_bucket_public(self):
+        for_one_network = self.statement("GetObject", "/*",
+                                         Condition={"IpAddress": {"aws:SourceIp": "192.0.2.0/24"}})
+        self.put_policy(*self.opening_the_bucket(), for_one_network)
+
+        refusal = self.run_bucket("--public", "off", exit_status=1)
+
+        self.assertIn("admits everyone from certain addresses", refusal.stderr)
+        self.assert_nothing_is_public()
+        self.assertEqual(self.stored_statements(), [for_one_network])
+        self.assertEqual(self.console_value("public"), "partly")
 
     def test_making_a_public_bucket_public_leaves_its_policy_unchanged(self):
         self.put_policy(*self.opening_the_bucket())
@@ -377,8 +387,14 @@ class ForeignRuleTest(S3Test):
         self.put_acl(self.bucket + "/a", PUBLIC_READ)
 
         self.assert_public(listing=False, a=True, pub_a=False)
+        self.assertEqual(self.console_value("public"), "partly")
+        self.assertIn("ACL of an object", text_of(self.console_page()))
+        self.assertIn("ACL of an object", text_of(self.expect(self.user.get("/buckets"), 200)))
+
+        self.save_in_console("public", "off")
+
+        self.assert_nothing_is_public()
         self.assertEqual(self.console_value("public"), "off")
-        self.assertIn("public ACL of its own", text_of(self.console_page()))
 
     def test_no_origin_can_contain_a_comma(self):
         """A list of origins is shown with commas, so such an origin would look like two."""

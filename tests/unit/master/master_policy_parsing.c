@@ -233,7 +233,7 @@ START_TEST(a_policy_is_summarized_from_all_statements)
 {
     static const struct {
         const char *name, *statements;
-        bool is_public, lets_write, denies, reads_tags, reads_encryption;
+        bool is_public, admits_some_networks, lets_write, denies, reads_tags, reads_encryption;
     } rows[] = {
         {"everyone reads, and ann does everything",
          ALLOW(ANYONE TO("Get*" AND "List*") ON("*")) ALLOW(USER("ann") EVERYTHING),
@@ -242,10 +242,11 @@ START_TEST(a_policy_is_summarized_from_all_statements)
          ALLOW(ANYONE TO("Delete*") ON("*")) ALLOW(ANYONE TO("Get*") ON("*")), .is_public = true,
          .lets_write = true},
         {"a Deny, and an Allow for a private network",
-         DENY(ANYONE EVERYTHING) ALLOW(ANYONE EVERYTHING FROM_PRIVATE_NETWORK), .denies = true},
+         DENY(ANYONE EVERYTHING) ALLOW(ANYONE EVERYTHING FROM_PRIVATE_NETWORK),
+         .admits_some_networks = true, .lets_write = true, .denies = true},
         {"an Allow for one address",
          ALLOW(ANYONE EVERYTHING WHEN("'IpAddress':{'aws:SourceIp':'10.0.0.1'}," CREATES_OBJECT)),
-         .is_public = false},
+         .admits_some_networks = true, .lets_write = true},
         {"the tags of an existing object",
          ALLOW(USER("ann")
                    EVERYTHING WHEN("'Null':{'s3:ExistingObjectTag/a':true}," CREATES_OBJECT)),
@@ -268,6 +269,7 @@ START_TEST(a_policy_is_summarized_from_all_statements)
 
         ck_row(policy != NULL);
         ck_row(policy_is_public(policy) == row->is_public);
+        ck_row(policy_admits_everyone(policy) == (row->is_public || row->admits_some_networks));
         ck_row(policy_lets_everyone_write(policy) == row->lets_write);
         ck_row(policy_has_deny(policy) == row->denies);
         ck_row(policy_reads_object(policy, ACTION_GetObject) == row->reads_tags);

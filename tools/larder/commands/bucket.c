@@ -3,9 +3,7 @@
 
 #include "common/base/json_writer.h"
 #include "common/base/text.h"
-#include "common/format/xml.h"
 #include "tools/larder/api/buckets/bucket_changes.h"
-#include "tools/larder/api/buckets/bucket_documents.h"
 #include "tools/larder/api/buckets/buckets.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/s3_url.h"
@@ -104,7 +102,7 @@ static void put_figure(struct buf *out, const char *name, uint64_t figure)
 /* Adds the members "public" and "public_writes" to an open JSON object. */
 static void bucket_table_put_public(struct buf *out, const struct bucket_summary *bucket)
 {
-    if (!bucket->is_public_known) {
+    if (!bucket->is_public_known || bucket->has_unexamined_objects) {
         json_put_raw(out, "public", "null");
         json_put_raw(out, "public_writes", "null");
         return;
@@ -158,6 +156,9 @@ static bool list_buckets(struct job *job)
         buf_adds(&job->why, ": the master is too old for this request. Upgrade it");
         listed = false;
     }
+
+    if (listed)
+        buckets_examine_objects(job->client, &list);
 
     if (listed && job->options->json) {
         bucket_table_add_json(&job->out, &list);
@@ -252,30 +253,6 @@ static void add_json(struct buf *out, const char *bucket, const struct shown_set
     json_break(out);
 }
 
-/* Returns the XML document of a setting, or NULL if it is absent or cannot be read. */
-static struct xml *parse_setting(const struct shown_settings *settings, const char *name)
-{
-    for (size_t i = 0; i < BUCKET_SETTINGS; i++) {
-        const struct buf *text = &settings->list[i].document;
-        struct xml *root;
-        if (!strcmp(settings->list[i].name, name))
-            return xml_parse(&root, buf_text(text), text->len) ? NULL : root;
-    }
-    return NULL;
-}
-
-/* Returns whether a public ACL on an object would take effect in this bucket. */
-static bool may_heed_acls(const struct shown_settings *settings)
-{
-    struct xml *ownership = parse_setting(settings, "ownershipControls");
-    struct xml *block = parse_setting(settings, "publicAccessBlock");
-    bool heeds = bucket_document_heeds_acls(ownership, block);
-
-    xml_free(ownership);
-    xml_free(block);
-    return heeds;
-}
-
 static bool show_bucket(struct job *job)
 {
     struct shown_settings settings;
@@ -286,8 +263,10 @@ static bool show_bucket(struct job *job)
     const struct bucket_summary *summary = NULL;
     if (fetched) {
         bool listed = buckets_summarize(job->client, job->bucket, &list, &job->why);
-        if (listed && list.count)
+        if (listed && list.count) {
+            buckets_examine_objects(job->client, &list);
             summary = list.items;
+        }
     }
 
     if (!fetched) {
@@ -299,9 +278,9 @@ static bool show_bucket(struct job *job)
         add_json(&job->out, job->bucket, &settings, summary);
     } else {
         add_text(&job->out, &settings, summary, list.is_current);
-        if (summary && summary->is_public_known && !summary->public_by && may_heed_acls(&settings))
-            buf_adds(&job->note, "The ACLs of single objects were not examined. To close any that "
-                                 "are public, use '--public off'.");
+        if (summary && summary->has_unexamined_objects)
+            buf_adds(&job->note,
+                     BUCKETS_UNEXAMINED " To close any that are public, use '--public off'.");
     }
 
     buckets_free(&list);

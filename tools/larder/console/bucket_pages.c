@@ -73,7 +73,9 @@ static void add_size(struct buf *out, const struct bucket_summary *bucket)
 
 static void add_access(struct buf *out, const struct bucket_summary *bucket)
 {
-    if (!bucket->public_by)
+    if (bucket->has_unexamined_objects)
+        html(out, "not public by its settings");
+    else if (!bucket->public_by)
         html(out, bucket->is_public_known ? "private" : "?");
     else
         html(out, bucket->public_writes ? "<span class='state bad'>public, writable</span>"
@@ -302,7 +304,9 @@ static void add_setting(struct buf *out, const struct bucket_page *bucket,
         html(out, "<span>$t</span>",
              strcmp(buf_text(&present), "off") == 0 ? unset : buf_text(&present));
 
-    if (field == BUCKET_PUBLIC && strcmp(buf_text(&present), "off") == 0 &&
+    bool is_unexamined = !bucket->summary.count || !bucket->summary.items->is_public_known ||
+                         bucket->summary.items->has_unexamined_objects;
+    if (field == BUCKET_PUBLIC && strcmp(buf_text(&present), "off") == 0 && is_unexamined &&
         object_acls_of(bucket) == OBJECT_ACLS_ON_REQUEST)
         html(out, "<span class=rules><small>$t</small></span>", BUCKET_OBJECT_ACL_CAVEAT);
     if (rules.len && buf_ok(&rules))

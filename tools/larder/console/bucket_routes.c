@@ -16,6 +16,16 @@
     "begin and end with a letter or a digit, and a dot cannot be next to a dot or a hyphen. It "   \
     "cannot be an IP address or the word admin."
 
+/* Works like buckets_summarize(), and also looks for public objects. */
+static bool summarize(struct client *client, const char *name, struct bucket_list *list,
+                      struct buf *why)
+{
+    if (!buckets_summarize(client, name, list, why))
+        return false;
+    buckets_examine_objects(client, list);
+    return true;
+}
+
 /* `typed` is the name in the form that creates a bucket. */
 static void show_buckets(struct visit *visit, const char *typed)
 {
@@ -24,7 +34,7 @@ static void show_buckets(struct visit *visit, const char *typed)
     SCOPED_BUF why = BUF_INIT;
     if (!store_permissions(&visit->session, "/", &may))
         visit_fail(visit, "list the buckets");
-    else if (!buckets_summarize(visit->session.client, NULL, &list, &why))
+    else if (!summarize(visit->session.client, NULL, &list, &why))
         visit_fail_with(visit, "list the buckets", &why);
     else
         page_buckets(&visit->page, &list, &may, typed);
@@ -121,7 +131,7 @@ static void show_settings(struct visit *visit, const char *bucket, const struct 
     else if (!settings_fetch(client, bucket, &page.documents))
         visit_fail_with(visit, doing, &page.documents.why);
     else if (!bucket_changes_read(client, bucket, &page.values, &why) ||
-             !buckets_summarize(client, bucket, &page.summary, &why))
+             !summarize(client, bucket, &page.summary, &why))
         visit_fail_with(visit, doing, &why);
     else
         page_bucket(&visit->page, &page);

@@ -370,6 +370,9 @@ static void explain_public(const struct change *change, const struct bucket_docu
         add_rules(why, change, BUCKET_PUBLIC, policy, RULES_IN_THE_WAY);
         buf_adds(why, " Change the policy in the console or with an S3 client");
     }
+    if (reasons & PUBLIC_BY_ADDRESSES)
+        buf_adds(why, ". Its policy admits everyone from certain addresses. Change the policy in "
+                      "the console or with an S3 client");
     if (reasons & PUBLIC_BY_ACL)
         buf_adds(why, ". Its ACL is public; set the ACL 'private' with an S3 client");
     if (reasons & (PUBLIC_BY_ANONYMOUS | PUBLIC_BY_ANONYMOUS_PREFIX))

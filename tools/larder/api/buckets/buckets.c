@@ -9,14 +9,20 @@
 #include "common/base/json.h"
 #include "common/format/xml.h"
 #include "tools/larder/api/buckets/bucket_route.h"
+#include "tools/larder/api/buckets/object_acls.h"
 #include "tools/larder/api/client.h"
+
+/* The number of versions that one call examines, and what the request for a bucket counts as. */
+enum { EXAMINED_MAX = 10000, COST_OF_BUCKET = 50 };
 
 const struct bucket_public_reason bucket_public_reasons[BUCKET_PUBLIC_REASONS] = {
     {PUBLIC_BY_POLICY, "policy", "policy"},
     {PUBLIC_BY_ACL, "acl", "ACL"},
     {PUBLIC_BY_ANONYMOUS, "anonymous", "anonymous access key"},
     {PUBLIC_BY_ANONYMOUS_PREFIX, "anonymous-prefix", "anonymous access key, for a prefix"},
-    {PUBLIC_BY_OPEN_STORE, "open", "the store has no access keys"}};
+    {PUBLIC_BY_OPEN_STORE, "open", "the store has no access keys"},
+    {PUBLIC_BY_ADDRESSES, "policy-addresses", "policy, from certain addresses"},
+    {PUBLIC_BY_OBJECT_ACL, "object-acl", "ACL of an object"}};
 
 const char *buckets_versioning_name(enum bucket_versioning state)
 {
@@ -74,6 +80,8 @@ static void add_bucket(struct listing *listing, const char *name, const struct j
         if (!strcmp(string_member(json, "versioning"), buckets_versioning_name(state)))
             bucket.versioning = state;
     read_public(&bucket, json_member(json, "public"));
+    bucket.has_unexamined_objects = bucket.is_public_known && !bucket.public_by &&
+                                    !json_bool(json_member(json, "ignores_object_acls"), false);
 
     (void)snprintf(bucket.name, sizeof bucket.name, "%s", name);
     memcpy(listing->last, bucket.name, sizeof listing->last);
@@ -173,6 +181,26 @@ bool buckets_summarize(struct client *client, const char *name, struct bucket_li
     return check_memory(&listing);
 }
 
+void buckets_examine_objects(struct client *client, struct bucket_list *list)
+{
+    uint64_t budget = EXAMINED_MAX;
+    for (size_t i = 0; i < list->count && budget >= COST_OF_BUCKET; i++) {
+        struct bucket_summary *bucket = &list->items[i];
+
+        /* One large bucket must not use up what would suffice for many small ones. */
+        bool is_too_large =
+            list->count > 1 && bucket->objects != BUCKET_NO_FIGURE && bucket->objects > budget;
+        if (!bucket->has_unexamined_objects || is_too_large)
+            continue;
+
+        budget -= COST_OF_BUCKET;
+        enum object_exposure exposure = object_acls_examine(client, bucket->name, &budget);
+        bucket->has_unexamined_objects = exposure == OBJECTS_UNKNOWN;
+        if (exposure == OBJECTS_PUBLIC)
+            bucket->public_by |= PUBLIC_BY_OBJECT_ACL;
+    }
+}
+
 void buckets_free(struct bucket_list *list)
 {
     free(list->items);
@@ -185,6 +213,8 @@ void buckets_add_public(struct buf *out, const struct bucket_summary *bucket)
 {
     if (!bucket->is_public_known)
         buf_adds(out, "?");
+    else if (bucket->has_unexamined_objects)
+        buf_adds(out, "not by its settings");
     else if (!bucket->public_by)
         buf_adds(out, "no");
     else
@@ -201,7 +231,7 @@ void buckets_add_public(struct buf *out, const struct bucket_summary *bucket)
         buf_addc(out, ')');
 }
 
-void buckets_add_caveat(struct buf *out, const struct bucket_list *list)
+static void add_caveat_of_sizes(struct buf *out, const struct bucket_list *list)
 {
     size_t start = out->len;
     bool missing = false, unsized = false;
@@ -232,6 +262,18 @@ void buckets_add_caveat(struct buf *out, const struct bucket_list *list)
     /* Remove the space after the last sentence. */
     if (out->len > start)
         buf_truncate(out, out->len - 1);
+}
+
+void buckets_add_caveat(struct buf *out, const struct bucket_list *list)
+{
+    size_t start = out->len;
+    add_caveat_of_sizes(out, list);
+
+    bool has_unexamined = false;
+    for (size_t i = 0; i < list->count; i++)
+        has_unexamined |= list->items[i].has_unexamined_objects;
+    if (has_unexamined)
+        buf_addf(out, "%s" BUCKETS_UNEXAMINED, out->len > start ? " " : "");
 }
 
 /* --- Single buckets --- */

@@ -10,8 +10,12 @@
 #include "tools/larder/api/versions.h"
 #include "tools/larder/terminal/output.h"
 
+/* A request for one ACL takes about as long as listing this many versions. */
+enum { COST_OF_ACL = 20 };
+
 enum outcome {
     WAS_PRIVATE,
+    IS_PUBLIC,
     CLOSED,
     FAILED,
     FAILED_FOR_ALL, /* The master does not respond, or is too old. */
@@ -35,16 +39,22 @@ static bool write_private_acl(struct buf *out, const struct xml *acl)
     return was_public;
 }
 
-/* After a failure, `cause` is set as by client_why(). */
-static enum outcome close_version(struct client *client, const struct listed_object *object,
-                                  struct buf *cause)
+static const char *acl_query(const struct listed_object *object, char query[VERSIONS_QUERY])
 {
-    char id[VERSION_ID_TEXT], query[VERSIONS_QUERY];
-    const char *name = object->key.bytes + 1;
-    (void)snprintf(query, sizeof query, "acl&versionId=%s", version_id_text(object->version, id));
+    char id[VERSION_ID_TEXT];
+    (void)snprintf(query, VERSIONS_QUERY, "acl&versionId=%s", version_id_text(object->version, id));
+    return query;
+}
 
+/* Reads the version's ACL, and appends its private form to `document`. After a failure, `cause` is
+ * set as by client_why(). */
+static enum outcome examine_version(struct client *client, const struct listed_object *object,
+                                    struct buf *document, struct buf *cause)
+{
+    char query[VERSIONS_QUERY];
     SCOPED_XML *acl = NULL;
-    enum status st = bucket_route_get(client, name, query, &acl);
+    enum status st =
+        bucket_route_get(client, object->key.bytes + 1, acl_query(object, query), &acl);
     int http = st ? 0 : client_status(client);
     bool is_too_old = bucket_route_is_too_old(http, acl);
     if (http == 404 && !is_too_old) /* It has been deleted since it was listed. */
@@ -54,10 +64,69 @@ static enum outcome close_version(struct client *client, const struct listed_obj
         return st || is_too_old ? FAILED_FOR_ALL : FAILED;
     }
 
+    return write_private_acl(document, acl) ? IS_PUBLIC : WAS_PRIVATE;
+}
+
+/* Sets `prefix`, which must outlive the listing. */
+static struct object_list list_versions(struct client *client, const char *bucket,
+                                        struct buf *prefix)
+{
+    buf_addf(prefix, "/%s/", bucket);
+    return (struct object_list){
+        .client = client, .prefix = prefix, .quiet = true, .versions = true, .acls = true};
+}
+
+/* --- Finding a public object --- */
+
+static enum object_exposure examine_listed(struct object_list *list, uint64_t *budget)
+{
+    struct listed_object object;
+    enum status st;
+    while (!(st = object_list_next(list, &object))) {
+        bool has_acl = !object.marker && !object.has_default_acl;
+        uint64_t cost = has_acl ? COST_OF_ACL : 1;
+        if (*budget < cost)
+            return OBJECTS_UNKNOWN;
+        *budget -= cost;
+        if (!has_acl)
+            continue;
+
+        SCOPED_BUF document = BUF_INIT, cause = BUF_INIT;
+        enum outcome outcome = examine_version(list->client, &object, &document, &cause);
+        if (outcome != WAS_PRIVATE)
+            return outcome == IS_PUBLIC ? OBJECTS_PUBLIC : OBJECTS_UNKNOWN;
+    }
+    return st == ST_NOT_FOUND ? OBJECTS_PRIVATE : OBJECTS_UNKNOWN;
+}
+
+enum object_exposure object_acls_examine(struct client *client, const char *bucket,
+                                         uint64_t *budget)
+{
+    SCOPED_BUF prefix = BUF_INIT;
+    struct object_list list = list_versions(client, bucket, &prefix);
+    list.nowait = true;
+
+    enum object_exposure exposure = OBJECTS_UNKNOWN;
+    if (buf_ok(&prefix))
+        exposure = examine_listed(&list, budget);
+    object_list_free(&list);
+    return exposure;
+}
+
+/* --- Closing all objects --- */
+
+/* After a failure, `cause` is set as by client_why(). */
+static enum outcome close_version(struct client *client, const struct listed_object *object,
+                                  struct buf *cause)
+{
     SCOPED_BUF document = BUF_INIT;
-    if (!write_private_acl(&document, acl))
-        return WAS_PRIVATE;
-    if (!bucket_route_change(client, "PUT", name, query, &document, cause))
+    enum outcome outcome = examine_version(client, object, &document, cause);
+    if (outcome != IS_PUBLIC)
+        return outcome;
+
+    char query[VERSIONS_QUERY];
+    const char *name = object->key.bytes + 1;
+    if (!bucket_route_change(client, "PUT", name, acl_query(object, query), &document, cause))
         return FAILED;
     return CLOSED;
 }
@@ -91,13 +160,8 @@ bool object_acls_close(struct client *client, const char *bucket, struct buf *no
 {
     uint64_t counts[OUTCOMES] = {0};
     SCOPED_BUF prefix = BUF_INIT;
-    buf_addf(&prefix, "/%s/", bucket);
-    struct object_list list = {.client = client,
-                               .prefix = &prefix,
-                               .quiet = true,
-                               .retry = true,
-                               .versions = true,
-                               .acls = true};
+    struct object_list list = list_versions(client, bucket, &prefix);
+    list.retry = true;
 
     enum status st = buf_ok(&prefix) ? close_listed(&list, counts, why) : ST_NO_MEMORY;
     object_list_free(&list);

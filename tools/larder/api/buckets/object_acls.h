@@ -1,13 +1,21 @@
-/* Takes the public grants out of the ACLs of a bucket's objects. */
+/* Finds the public grants in the ACLs of a bucket's objects, and takes them out. */
 #ifndef LARDER_TOOLS_OBJECT_ACLS_H
 #define LARDER_TOOLS_OBJECT_ACLS_H
 
 #include <stdbool.h>
+#include <stdint.h>
 
 #include "common/base/attr.h"
 
 struct buf;
 struct client;
+
+enum object_exposure { OBJECTS_PRIVATE, OBJECTS_PUBLIC, OBJECTS_UNKNOWN };
+
+/* Looks for a version with a public ACL, and subtracts its effort from *budget, in which a listed
+ * version counts as 1. The result is OBJECTS_UNKNOWN if the budget runs out or a request fails. */
+enum object_exposure object_acls_examine(struct client *client, const char *bucket,
+                                         uint64_t *budget) MUST_CHECK;
 
 /* Examines every version of every object, and keeps the grants to access keys. It appends what it
  * has done to `notes`, as sentences that each begin with a space. If a request fails, it goes on
