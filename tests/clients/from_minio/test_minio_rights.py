@@ -39,6 +39,8 @@ ACTIONS = [
     *"GetBucketLocation ListBucketMultipartUploads GetBucketVersioning GetObjectAcl".split(),
     *"PutObjectLegalHold PutObjectRetention".split(),
 ]
+ACLS_ON = (b"<OwnershipControls><Rule><ObjectOwnership>ObjectWriter</ObjectOwnership></Rule>"
+           b"</OwnershipControls>")
 OBJECTS = ["/*", "/*", "/*", "/open/*", "/private/*", "/*/a", "/${aws:username}/*", "/priv?te/a"]
 SITE = "https://example.org/"
 CONDITIONS = [
@@ -325,6 +327,12 @@ class Rights(ImportsUsers, ClusterTest):
                     for key in keys}
         senders = {"anonymous": None, "user": ("user-" + bucket, SECRET), "root": root.account}
         clients = clients or {sender: S3(root.port, account) for sender, account in senders.items()}
+
+        # MinIO never makes an object public, and larder needs ACLs turned on for that. With them, only the
+        # policies decide whether the request is denied.
+        if root is self.larder:
+            self.expect(root.put("/" + bucket, ACLS_ON, ownershipControls=""), 200)
+
         verdicts = {}
         for sender, s3 in clients.items():
             for name, response in send(s3, "/" + bucket, versions):

@@ -245,6 +245,9 @@ class OneMaster(S3Test):
         untagged = self.bucket + "/closed"
         self.ok(self.s3.put(tagged, b"value", OPEN_TAG))
         self.ok(self.s3.put(untagged, b"value"))
+        acls_on = (b"<OwnershipControls><Rule><ObjectOwnership>ObjectWriter</ObjectOwnership></Rule>"
+                   b"</OwnershipControls>")
+        self.ok(self.s3.put(self.bucket, acls_on, ownershipControls=""))
         writing = statement("s3:Put*", "*")
         reads_tagged = Session.of(self.s3, Policy=policy(writing, READ_IF_TAGGED_OPEN))
         reads_nothing = Session.of(self.s3, Policy=policy(writing))
