@@ -53,7 +53,8 @@ PREPARATIONS = {
 ENDLESS = {
     "larder watch": "larder put docs/news report.pdf; grep -q docs/news output",
     "larder follow -m": "cmp report.pdf vault/photos/cat.jpg",
-    "larder console": "curl -fskL $(grep -Eom1 '^https?' output)://127.0.0.1:3080/",
+    "larder console": "curl -fskL -c cookies "
+                      "$(grep -Eom1 '^https?' output)://127.0.0.1:3080/$(grep -om1 '?token=.*' output)",
 }
 
 # This runs the larder commands of `ssh HOST COMMAND` locally, and skips others, such as poweroff.

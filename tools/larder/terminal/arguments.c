@@ -296,7 +296,7 @@ static bool set_up_tls(const char *servers, char *option, const char *local_ca)
 /* Loads the cluster secret and the access key. On failure, it prints an error and returns false.
  *
  * The local secret is not used together with an access key, which it would override. Nor does the
- * console use it, because every user of the machine can open the console. */
+ * console use it, because a browser would then have all permissions unasked. */
 static bool set_up_signing(const struct option_program *program, const char *credentials,
                            const char *secret)
 {
