@@ -60,6 +60,12 @@ bool s3_is_from_admin_client(const struct s3 *s3)
             header_has(s3, "Authorization", "//s3/aws4_request"));
 }
 
+bool s3_is_from_mc(const struct s3 *s3)
+{
+    return header_has(s3, "User-Agent", " mc/") || header_has(s3, "User-Agent", " mc.exe/") ||
+           header_has(s3, "User-Agent", " mcli/") || header_has(s3, "User-Agent", " minio-client/");
+}
+
 bool s3_is_minio_admin(const struct s3 *s3)
 {
     const struct http_head *head = s3->head;
@@ -99,10 +105,7 @@ static bool points_into_zip(const struct s3 *s3)
  */
 static bool would_mislead_mc(const struct s3 *s3)
 {
-    bool is_mc = header_has(s3, "User-Agent", " mc/") || header_has(s3, "User-Agent", " mc.exe/") ||
-                 header_has(s3, "User-Agent", " mcli/") ||
-                 header_has(s3, "User-Agent", " minio-client/");
-    if (!is_mc)
+    if (!s3_is_from_mc(s3))
         return false;
 
     if (s3->operation->start == s3_get_object)

@@ -13,6 +13,8 @@ struct s3;
 
 /* Returns whether the request's headers show that one of MinIO's admin libraries has sent it. */
 bool s3_is_from_admin_client(const struct s3 *s3) MUST_CHECK;
+/* Returns whether the request's headers show that MinIO's client mc has sent it. */
+bool s3_is_from_mc(const struct s3 *s3) MUST_CHECK;
 /* Returns whether the request has the form of a call to MinIO's admin API, whose paths also name
  * objects in the bucket "minio". mc_start() runs an unknown client's command only if that bucket
  * does not exist. */

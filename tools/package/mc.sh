@@ -154,7 +154,7 @@ set_alias()
     fi
 }
 
-# larder, like AWS, accepts a request to create a bucket that exists. On MinIO that fails, and start scripts
+# Fails if the bucket exists, as on MinIO, even if the store is of a release that accepts mc's request. Start scripts
 # rely on it: `mc mb X && mc anonymous set download X` must not reopen a bucket that has since been closed.
 # Without a region, `version info` first asks for the bucket's location, which needs the least permission.
 make_bucket()

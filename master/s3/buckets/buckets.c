@@ -35,6 +35,7 @@
 #include "master/s3/document.h"
 #include "master/s3/endpoint.h"
 #include "master/s3/host.h"
+#include "master/s3/minio.h"
 #include "master/s3/names.h"
 #include "master/s3/objects/properties.h"
 #include "master/s3/objects/versions.h"
@@ -412,7 +413,10 @@ static void create_unless_in_host(struct s3 *s3, enum status st)
 
 /* Creates the bucket if it is missing. If the bucket exists, the request succeeds even if the
  * account may not write to the whole bucket. rclone needs that, because it sends CreateBucket
- * before it uploads. */
+ * before it uploads.
+ *
+ * mc is refused instead, as on MinIO. Start scripts rely on that: `mc mb X && mc anonymous set
+ * download X` must not reopen a bucket that has since been made private. */
 static void create_missing(struct s3 *s3, enum status st)
 {
     struct creation *creation = s3->state;
@@ -432,7 +436,7 @@ static void create_missing(struct s3 *s3, enum status st)
      * is missing, for example in a new store, and writing the marker is safe either way. But it is
      * an error if the request would change settings, and the bucket has had settings before.
      */
-    if (!st && has_settings)
+    if (!st && (has_settings || s3_is_from_mc(s3)))
         s3_refuse(s3, S3_BucketAlreadyOwnedByYou, NULL);
     else if (st != ST_NOT_FOUND && (st != ST_LAGGING || (has_settings && s3_settings(s3)->number)))
         created(s3, st, NULL, NULL);
