@@ -232,7 +232,7 @@ void programs_remove_lost(const struct machine *machine, const char *volume, str
     set_command(machine, child, "remove-volume");
     child_add(child, "--master=%s%s", url_scheme(), machine->master);
     child_add(child, "--lost");
-    child_add(child, "--yes");
+    child_add(child, "--allow-loss");
     child_add(child, "%s", volume);
 }
 
