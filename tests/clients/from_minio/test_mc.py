@@ -22,6 +22,7 @@ POLICIES = {"app.json": policy(("Allow", "*", "uploads/*"), ("Deny", "DeleteObje
 # The outputs of the commands with --json are compared too. Without AES instructions, mc uses ChaCha20.
 INIT = f"""
 mc mb --ignore-existing store/uploads store/reports
+mc mb store/site
 mc admin user info store app --json
 mc admin user add store app {SECRET}
 mc admin policy create store app app.json
