@@ -26,6 +26,7 @@
 #include "common/base/buf.h"
 #include "common/format/objects/guard_keys.h"
 #include "common/format/objects/version.h"
+#include "common/format/placement/host_zones.h"
 #include "common/format/placement/placement.h"
 #include "common/format/placement/shares.h"
 #include "common/protocol/volume_list.h"
@@ -53,19 +54,33 @@ struct resolver {
 static bool set_weights(struct resolver *resolver)
 {
     struct share *shares = calloc(resolver->volume_count + 1, sizeof *shares);
-    if (!shares)
+    struct zoned_volume *zoned = calloc(resolver->volume_count + 1, sizeof *zoned);
+    if (!shares || !zoned) {
+        free(shares);
+        free(zoned);
         return false;
+    }
+
+    /* The erasure code is not known here. If it rules out the default zones, a record may list its
+     * replicas in another order than the master would, which a rebalance corrects. */
+    for (size_t i = 0; i < resolver->volume_count; i++) {
+        const struct inventory_volume *volume = inventory_volume(resolver->options.inventory, i);
+        zoned[i] = (struct zoned_volume){
+            .address = volume->address, .is_larder = volume->is_larder, .given = &volume->zoning};
+    }
+    (void)host_zones_assign(zoned, resolver->volume_count, NO_CODE);
 
     for (size_t i = 0; i < resolver->volume_count; i++) {
         shares[i].volume = i;
         shares[i].name = resolver->volumes[i];
-        shares[i].zoning = &inventory_volume(resolver->options.inventory, i)->zoning;
+        shares[i].zoning = &zoned[i].effective;
     }
 
     shares_compute(shares, resolver->volume_count, resolver->options.replicas);
     for (size_t i = 0; i < resolver->volume_count; i++)
         resolver->weights[shares[i].volume] = shares[i].effective_weight;
     free(shares);
+    free(zoned);
     return true;
 }
 

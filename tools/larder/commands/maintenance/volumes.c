@@ -927,7 +927,7 @@ int add_volume_run(int argc, char **argv)
          "accept the server at this address, even if its identity changed"},
         {"zone", 0, OPTION_TEXT, &change.zone, 0, 0, NULL, "NAME",
          "name for volumes that can fail together, such as a host or a rack; '' removes it "
-         "(default: unchanged, or none for a new volume)"},
+         "(default: unchanged, or for a new volume the host in its address)"},
         {"weight", 0, OPTION_TEXT, &change.weight, 0, 0, NULL, "WEIGHT",
          "the volume's share of the data, as a number or a size such as 4T (default: unchanged, or "
          "1 for a new volume)"},
