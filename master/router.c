@@ -42,6 +42,7 @@
 #include "master/shards/map/shards.h"
 #include "master/shards/route.h"
 #include "master/shards/shard_requests.h"
+#include "master/volumes/undeclared.h"
 
 /* Sets of methods. HEAD is handled like GET, and the HTTP server leaves out the body. A route for
  * POST accepts PUT too. */
@@ -257,6 +258,19 @@ static const struct route *find_key_route(const struct http_request *req)
     return route;
 }
 
+/* Refuses a PUT and returns false if it asks for an encryption that the disks do not provide. */
+static bool check_encryption(const struct worker *worker, struct http_request *req)
+{
+    if (http_request_method(req) != HTTP_PUT)
+        return true;
+
+    const char *why = NULL;
+    enum status st = undeclared_check_upload(worker->master, http_request_head(req), &why);
+    if (st)
+        http_reply_status(req, st, why);
+    return !st;
+}
+
 static void dispatch_key(struct worker *worker, struct http_request *req, const struct route *route)
 {
     const struct http_head *head = http_request_head(req);
@@ -273,7 +287,7 @@ static void dispatch_key(struct worker *worker, struct http_request *req, const 
                           "the keys; see larder-api(7)");
     else if (st)
         http_reply_status(req, st, st == ST_BAD_REQUEST ? INVALID_KEY : NULL);
-    else if (!supported_on_key(req, route->parameters))
+    else if (!supported_on_key(req, route->parameters) || !check_encryption(worker, req))
         return;
     else if (route->on_key == get_start && relay_is_wanted(worker->master->config, req))
         /* In a relayed read, the master sends the object itself, for a client that does not follow
