@@ -49,6 +49,7 @@ struct volume {
     char dir[VOLUME_DIR_SIZE]; /* Likewise, the directory. */
     enum volume_state state;
     enum volume_kind kind;
+    enum declaration declaration;
     unsigned features;         /* A combination of enum feature. */
     uint64_t down_since_ms;    /* When the volume went down (loop_now_ms()), or 0. */
     uint64_t up_since_ms;      /* When the volume came up (loop_now_ms()), or 0 if it is not up. */
@@ -80,7 +81,6 @@ struct volume {
     uint64_t marks[VOLUME_DISKS];            /* The disks' last reported marks; see disks.h. */
     struct disk_stamps stamps[VOLUME_DISKS]; /* The disks' last reported stamps. */
     struct disk_memory memory[VOLUME_DISKS];
-    enum declaration declaration;
     struct layout_warning warnings[LAYOUT_WARNINGS];
     /* The last call of volumes_await_space(). `size` is 0 if there was none. */
     struct {
