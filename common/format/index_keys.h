@@ -56,7 +56,8 @@
  * master writes this entry itself, without advancing the sequence number. A disk's field holds the
  * `mark` and `stamp` that this master last saw, and a count, `replacements`. That count is the sum
  * of how often the disk and DIR had been replaced when the field was written. If the sum has since
- * changed, the master ignores the field as outdated.
+ * changed, the master ignores the field as outdated. The further field `encrypted` says whether the
+ * volume last declared --encrypted-disks, and is omitted if that is not known.
  */
 
 /* Entries with this prefix describe the index itself, and may differ between the masters of a
