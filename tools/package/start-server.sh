@@ -4,7 +4,8 @@
 set -eu
 program=$1 config_dir=$2
 state_dirs=${STATE_DIRECTORY:-/var/lib/larder}
-set -- --config "$config_dir/server.conf" --state-file "${state_dirs%%:*}/has-store"
+state_file=${state_dirs%%:*}/has-store
+set -- --config "$config_dir/server.conf" --state-file "$state_file"
 
 # Conflicts= would stop the other service. A port that is in use would not be enough either: systemd would
 # keep retrying, and this store would take the port during that service's next restart. systemd has one of
@@ -16,6 +17,24 @@ for link in /run/systemd/units/invocation:larder-master.service /run/systemd/uni
         "'systemctl disable --now ${link#*:}'." >&2
     exit 2
 done
+
+# Succeeds if nobody has configured the service, and it has never had a store.
+is_untouched()
+{
+    package_dir=/var/lib/larder/store
+    settings=$(grep -v '^[[:space:]]*\(#\|$\)' "$config_dir/server.conf") || return 1
+    [ "$settings" = "dir = $package_dir" ] || return 1
+    ! env | grep -Eq '^(LARDER|MINIO)_ROOT_' || return 1
+    [ ! -e "$config_dir/token" ] && [ ! -e "$state_file" ] && [ ! -e $package_dir/members.json ]
+}
+
+# Such a start would create a store that is open to every local user, and that `larder init` cannot secure.
+if is_untouched; then
+    echo "larder-server.service has no store yet. Mount the disks, and run 'larder init DIR...'. To keep the" \
+        "objects on the system disk, run 'larder init $package_dir'. To add this machine to an existing" \
+        "store, see 'larder help join'." >&2
+    exit 2
+fi
 
 # Only root needs to be able to read the token, because systemd gives the service a private copy.
 [ ! -e "$config_dir/token" ] || set -- "$@" --token "$CREDENTIALS_DIRECTORY/token"

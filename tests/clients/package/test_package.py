@@ -218,7 +218,9 @@ class InstallTest(CloneTest):
         output = self.run_isolated(f"""
             # Start the store as the service does. The script's process must accept a reload.
             {MOUNT_EMPTY_SYSTEM_DIRECTORIES}
-            tools/package/start-server.sh bin/larder tools/package &>server.log &
+            cp -r tools/package edited
+            echo 'log-level = info' >>edited/server.conf
+            tools/package/start-server.sh bin/larder edited &>server.log &
             server=$!
             {AWAIT_READY}
             until grep -q 'Try it' server.log; do sleep 0.05; done
@@ -226,7 +228,7 @@ class InstallTest(CloneTest):
             bin/larder reload $server
 
             # The command finds the store through the service's configuration.
-            export LARDER_CONFIG_DIR=tools/package
+            export LARDER_CONFIG_DIR=edited
             echo hello | bin/larder put greeting
 
             # After the first access key, the command finds its credentials, and curl has none.
@@ -238,6 +240,20 @@ class InstallTest(CloneTest):
         self.assertEqual(output, "ready\nhello\n401")
         self.assertEqual((self.clone / "ports").read_text().split(),
                          ["127.0.0.1:3000", "127.0.0.1:3001", "127.0.0.1:3080", "127.0.0.1:9000"])
+
+    def test_the_untouched_service_names_init_but_starts_an_existing_store(self):
+        output = self.run_isolated(f"""
+            {MOUNT_EMPTY_SYSTEM_DIRECTORIES}
+            tools/package/start-server.sh bin/larder tools/package 2>&1 || echo "exit status $?"
+
+            # This prints nothing, unless a store was created.
+            ls /var/lib
+
+            bin/larder server --setup-only /var/lib/larder/store >/dev/null
+            tools/package/start-server.sh bin/larder tools/package &>server.log &
+            {AWAIT_READY}""").stdout
+
+        self.assertRegex(output, "^.* has no store yet.*'larder init DIR...'.*\nexit status 2\nready\n$")
 
     def test_the_service_refuses_to_run_next_to_the_separate_services(self):
         for unit in "larder-master.service", "larder-volume@2.service":
