@@ -37,9 +37,11 @@ build/fuzz/decrypt_inputs: $(patsubst %,build/fuzz/obj/tools/larder/%.o,terminal
 build/fuzz/membership: $(patsubst %,build/fuzz/obj/tools/larder/server/%.o,disks/membership failover/role)
 build/fuzz/selection: $(patsubst %,build/fuzz/obj/tools/larder/%.o,console/objects/selection console/objects/preview \
 	console/html files/media_type terminal/output terminal/control_filter)
-build/fuzz/token: $(patsubst %,build/fuzz/obj/tools/larder/%.o,server/joining/token server/disks/membership \
+build/fuzz/secrets_copy: $(patsubst %,build/fuzz/obj/tools/larder/server/%.o,security/secrets_copy files)
+build/fuzz/secrets_copy build/fuzz/token: $(patsubst %,build/fuzz/obj/tools/larder/%.o,server/joining/token server/disks/membership \
 	server/failover/role terminal/output terminal/control_filter)
-build/fuzz/membership build/fuzz/token: $(patsubst %,build/fuzz/obj/tools/larder/%.o,server/security/revocations \
+build/fuzz/membership build/fuzz/secrets_copy build/fuzz/token: $(patsubst %,build/fuzz/obj/tools/larder/%.o, \
+	server/security/revocations \
 	server/security/certificates server/network/network terminal/output terminal/control_filter)
 build/fuzz/%: build/fuzz/obj/tests/fuzz/%.o build/fuzz/libcommon.a
 	$(if $(Q),@echo "  LINK $@")

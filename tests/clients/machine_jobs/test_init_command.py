@@ -95,7 +95,8 @@ class Init(JobsTest):
                 # The same command may be repeated, but not with other directories or options.
                 harmless 0 'already have the store.*Done' larder init {DIRS}
                 refuses 'already has a store.*larder disk add' larder init /mnt/disk1/larder
-                refuses 'already has a store' larder init --secrets-on-system-disk {DIRS}
+                harmless 0 'already have the store.*Done' larder init --secrets-on-system-disk {DIRS}
+                refuses "another value for 'root-user'" larder init --root-user ann {DIRS}
 
                 # The disks are not mounted.
                 systemctl stop larder-server
@@ -107,17 +108,46 @@ class Init(JobsTest):
                 plug store1-disk2 /mnt/disk2
                 cp ~/conf {CONF}
                 rm /var/lib/larder/has-store
-                refuses 'already has a store.*Reinstall the system' larder init {DIRS}
+                refuses 'a store with other directories' larder init /mnt/disk1/larder
 
-                # With its settings back, the machine has its objects and its root password.
-                sed -i 's|^dir = .*|dir = /mnt/disk1/larder,/mnt/disk2/larder|' {CONF}
-                echo 'listen = 0.0.0.0' >>{CONF}
-                systemctl start larder-server
+                # With all its directories, the machine has its objects and its root password again.
+                says 'will be reopened.*Done' larder init {DIRS}
                 intact
                 {sign_in(user="owner", port=9000)}"""))
 
+    def test_an_earlier_store_keeps_its_secrets_until_the_advice_of_its_status_is_followed(self):
+        advised_command = "larder config set secrets-dir /var/lib/larder/secrets"
+        self.run_isolated(
+            self.new_machine("store1", disks=2),
+            on("store1", f"""
+                # Release 1.7.0 wrote no line for the secrets.
+                echo 'secrets-dir =' >>{CONF}
+                says 'secrets are on every data disk' larder init {DIRS}
+                sed -i /^secrets-dir/d {CONF}
+
+                # Neither a restart nor the same command moves the secrets.
+                systemctl restart larder-server
+                harmless 0 'already have the store.*Done' larder init {DIRS}
+                test -e /mnt/disk1/larder/security/secret
+                says "run '{advised_command}'" larder status
+
+                says 'root password' {advised_command} --yes
+                says '^$' find /mnt -name secret -o -name token -o -name credentials
+                test -e /mnt/disk2/larder/secrets.enc
+                larder status &>status
+                expect 1 '' grep secrets status"""),
+
+            # A machine that joins has neither the secrets nor their encrypted copy on its data disks.
+            on("store1", f"sed -i /^secrets-dir/d {CONF}; systemctl restart larder-server"),
+            on("store1", "larder config unset --yes secrets-dir; await ls /mnt/disk1/larder/security/token"),
+            on("store1", "await '[ ! -e /mnt/disk2/larder/secrets.enc ] && larder status'"),
+            self.new_machine("store2", disks=2),
+            on("store2", f"""
+                {JOIN}
+                says '^$' find /mnt -name 'secret*' -o -name token -o -name credentials"""))
+
     def test_it_keeps_settings_and_finishes_after_each_kill(self):
-        init = f"larder init --root-user ann --secrets-on-system-disk {DIRS}"
+        init = f"larder init --root-user ann {DIRS}"
         self.run_isolated(
             self.new_machine("store1", disks=2),
             on("store1", f"""
@@ -130,7 +160,7 @@ class Init(JobsTest):
                 cp /etc/larder/root-password ~/first-password
                 killed 'before start' {init}
                 killed 'after start' {init}
-                says 'https://store1:9100.*ann, whose password.*only in /var/lib/larder/secrets' {init}
+                says 'https://store1:9100.*ann, whose password.*Record the root password' {init}
 
                 # The password is still that of the first run, and only root and the service can read it.
                 cmp /etc/larder/root-password ~/first-password

@@ -42,9 +42,11 @@ SERVER_LOG = "$TOP/clone/$HOSTNAME-larder-server.log"
 UNFINISHED = "'has not finished replacing'"
 KEYS_WORK = "'the old secret keys still work'"
 
-# These are pieces of scripts.
+# These are pieces of scripts. The first machine has its secrets on its data disks, so NO_WARNING ignores the
+# advice to move them.
 NO_WARNING = """
 larder status >status 2>&1
+sed -i "/data disks have the store's secrets/d" status
 expect 1 '' grep -i secret status
 """
 KEEP_OLD_SECRETS = f"""
@@ -182,7 +184,7 @@ class OneMachine(StoreTest):
                 expect 1 '' grep 'runs the volume' said
 
                 # A volume that was started by hand would continue to accept the old cluster secret.
-                security=/mnt/disk1/larder/security
+                security=$SECURITY
                 mkdir /mnt/disk2/volume
                 larder-volume --dir /mnt/disk2/volume --listen 0.0.0.0 --port 3010 \\
                     --secret $security/secret \\

@@ -121,7 +121,7 @@ class OneMachineTest(SimulatedMachinesTest):
         """Returns a script with the commands of a section of larder-one-machine(7)."""
         return self.blocks(section(ONE_MACHINE, heading), ["store1", "client"], typed=True)
 
-    def test_the_packages_default_store_has_one_replica(self):
+    def test_the_store_on_the_system_disk_has_one_replica(self):
         text = section(INSTALL, "Install the package")
         _build, install = commands(text).split("\n", 1)  # test_package builds the package.
 

@@ -78,6 +78,7 @@ CREDENTIALS_TRIED = 13  # by try_credentials in secrets.sh
 # These are pieces of scripts.
 LOSE_SECRETS = "systemctl stop larder-server; rm -r /var/lib/larder/secrets"
 REINSTALL = "systemctl stop larder-server; rm -r /etc/larder /var/lib/larder; apt install larder_.deb"
+INIT_WITHOUT_SECRETS_DIRECTORY = f"echo 'secrets-dir =' >>{CONF}; larder init /mnt/disk{{1,2}}/larder"
 REFUSES_TO_START = ("expect 1 '' systemctl start larder-server\n"
                     "says 'missing or outdated' journalctl -u larder-server")
 USERS_ARE_UNCHANGED = "describe_users | diff - $TOP/users"
@@ -377,7 +378,7 @@ class SmallStores(SecretsTest):
     def test_the_data_disks_still_restore_a_machine_after_the_procedure(self):
         self.run_isolated(
             self.new_machine("store1", disks=2),
-            on("store1", "larder init /mnt/disk{1,2}/larder"),
+            on("store1", INIT_WITHOUT_SECRETS_DIRECTORY),
             on("store1", "fill"),
             follow("store1", LEAK, REPLACE_STEP, replace="replace --yes"),
             on("store1", "cp $CA ~/ca.pem"),
@@ -394,8 +395,8 @@ class SmallStores(SecretsTest):
         """The copy of /etc/larder is older than the replacement, so it has the leaked root password."""
         self.run_isolated(
             self.new_machine("store1", disks=2),
+            on("store1", INIT_WITHOUT_SECRETS_DIRECTORY),
             on("store1", """
-                larder init /mnt/disk{1,2}/larder
                 fill
                 cp -a /etc/larder ~/etc
                 says 'Include /etc/larder' larder secrets replace --yes new-keys"""),

@@ -232,6 +232,14 @@ static void warn_of_stopped_master(void)
                  "this machine, or 'larder restore' with a backup of the index");
 }
 
+static void advise_on_secrets(void)
+{
+    struct membership *members = read_service_record();
+    if (members)
+        secrets_advise_moving(members);
+    membership_free(members);
+}
+
 /* Runs the command and returns its exit status. Both responses are fetched before anything is
  * printed, because partial output would look like a store with no volumes. */
 static int show_status(void *arg, char *const *none UNUSED, int count UNUSED)
@@ -248,8 +256,10 @@ static int show_status(void *arg, char *const *none UNUSED, int count UNUSED)
         has_responses = fetch(client, ROUTE_VOLUMES, &volumes);
     int result = has_responses ? print_status(&master, &volumes, options) : EXIT_FAILED;
 
-    if (has_responses && !options->json)
+    if (has_responses && !options->json) {
         warn_of_deleted_lines();
+        advise_on_secrets();
+    }
     if (!options->json) {
         warn_of_stopped_master();
         secrets_warn_if_unfinished();

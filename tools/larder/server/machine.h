@@ -43,6 +43,7 @@
 #include "tools/larder/server/options/variables.h"
 #include "tools/larder/server/processes/socket_dir.h"
 #include "tools/larder/server/security/access_keys.h"
+#include "tools/larder/server/security/copy_keeper.h"
 #include "tools/larder/server/security/provisions.h"
 #include "tools/larder/server/security/root_key.h"
 
@@ -157,6 +158,7 @@ struct machine {
     bool drops_secret; /* An empty --secret drops the operator's file in this start. */
     struct access_keys access_keys;
     struct root_key root_key;
+    struct copy_keeper copy_keeper;
     struct provisions provisions;
     char webhooks[FILE_PATH_SIZE]; /* The master's file of webhook targets, or "". */
     struct sso_options sso;

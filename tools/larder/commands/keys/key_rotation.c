@@ -312,7 +312,9 @@ static const struct unchanged {
 } unchanged[] = {
     {UNCHANGED_ROOT_PASSWORD,
      "The root password in --root-password-file, LARDER_ROOT_PASSWORD or MINIO_ROOT_PASSWORD",
-     " is revoked. Put the root access key's new secret key there, on every machine.", false},
+     " is revoked. Put the root access key's new secret key there, on every machine. Record it "
+     "elsewhere too, because it reopens the store if the system disk fails.",
+     false},
     {UNCHANGED_CREDENTIALS, "Your credentials file ",
      " has old secret keys, which work whenever the stored access keys cannot be read. Put the new "
      "ones there, on every machine.",

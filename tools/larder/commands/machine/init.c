@@ -4,7 +4,11 @@
  * The command only adds the lines that server.conf lacks, and replaces the package's line `dir`. A
  * store is therefore the result of an earlier run if the command has nothing left to add. The
  * password and the directories exist before server.conf names them.
+ *
+ * If the directories have a store that the system disk has forgotten, the command reopens it
+ * (reopen.h).
  */
+#include <stdlib.h>
 #include <string.h>
 #include <sys/stat.h>
 #include <unistd.h>
@@ -12,7 +16,9 @@
 #include "common/access/accounts/account_text.h"
 #include "common/base/text.h"
 #include "common/format/network/address.h"
+#include "tools/larder/commands/machine/reopen.h"
 #include "tools/larder/commands/machine/store_steps.h"
+#include "tools/larder/server/joining/stored_token.h"
 #include "tools/larder/server/processes/child.h"
 #include "tools/larder/service/conf_edit.h"
 #include "tools/larder/service/new_directory.h"
@@ -89,8 +95,35 @@ static const char *choose_name(const struct job *job)
     return !address_is_loopback(name) && network_has_address(name) ? name : NULL;
 }
 
+/* The values of the lines that neither server.conf nor the command line has. NULL adds no line. */
+struct standards {
+    const char *listen, *advertise, *root_user, *secrets_dir;
+};
+
+static struct standards standards_for_new_store(const struct job *job)
+{
+    /* An existing store keeps its secrets where they are. */
+    const char *secrets_dir = job->survey.members ? NULL : SERVICE_SECRETS_DIR;
+    return (struct standards){"0.0.0.0", choose_name(job), DEFAULT_ROOT_USER, secrets_dir};
+}
+
+/* The service's user can write the record, so its values might be anything. */
+static const char *as_line(const char *value)
+{
+    return *value && conf_edit_can_put(value) ? value : NULL;
+}
+
+static struct standards standards_for_reopening(const struct reopening *reopening)
+{
+    const struct membership *members = reopening->survey.members;
+    return (struct standards){.listen = as_line(members->settings[SETTING_LISTEN]),
+                              .advertise = as_line(members->settings[SETTING_ADVERTISE]),
+                              .root_user = as_line(buf_text(&reopening->copy.root_user)),
+                              .secrets_dir = as_line(members->secrets_at)};
+}
+
 /* Adds the missing lines to the text of server.conf. */
-static bool edit_conf(struct job *job)
+static bool edit_conf(struct job *job, struct standards standards)
 {
     const struct init_options *init = job->options.details;
     const struct server_options *present = &job->conf.options;
@@ -103,12 +136,12 @@ static bool edit_conf(struct job *job)
     const struct {
         const char *name, *present, *given, *standard;
     } lines[] = {
-        {"listen", present->settings[SETTING_LISTEN], NULL, "0.0.0.0"},
-        {"advertise", present->settings[SETTING_ADVERTISE], init->advertise, choose_name(job)},
-        {"root-user", present->root_user, init->root_user, DEFAULT_ROOT_USER},
+        {"listen", present->settings[SETTING_LISTEN], NULL, standards.listen},
+        {"advertise", present->settings[SETTING_ADVERTISE], init->advertise, standards.advertise},
+        {"root-user", present->root_user, init->root_user, standards.root_user},
         {"root-password-file", present->root_password_file, NULL, buf_text(&password_path)},
         {"secrets-dir", present->settings[SETTING_SECRETS_DIR],
-         init->has_secrets_dir ? SERVICE_SECRETS_DIR : NULL, NULL},
+         init->has_secrets_dir ? SERVICE_SECRETS_DIR : NULL, standards.secrets_dir},
     };
     for (size_t i = 0; i < sizeof lines / sizeof *lines; i++)
         if (!add_line(job, lines[i].name, lines[i].present, lines[i].given, lines[i].standard))
@@ -123,7 +156,7 @@ static bool check_same_store(struct job *job)
 {
     const struct membership *members = job->survey.members;
     if (lists_directories(job) && !members->joined) {
-        if (!edit_conf(job))
+        if (!edit_conf(job, standards_for_new_store(job)))
             return false;
         if (buf_equal(&job->conf.text, &job->conf.saved))
             return true;
@@ -208,7 +241,9 @@ static bool check_directories(struct job *job)
 /* The text of server.conf is edited first, because that needs the survey of its own directories. */
 static bool plan(struct job *job)
 {
-    if (!check_unused(job) || !check_password(job) || !edit_conf(job) || !check_directories(job))
+    if (!check_unused(job) || !check_password(job))
+        return false;
+    if (!edit_conf(job, standards_for_new_store(job)) || !check_directories(job))
         return false;
 
     say("A new store will be created on %zu disk%s, with the index in %s.\n", job->count,
@@ -310,7 +345,12 @@ static void say_access(const struct job *job)
 static void say_secrets(const struct job *job)
 {
     const char *dir = job->survey.members->secrets_at;
-    if (*dir)
+    if (*dir && disk_survey_find_file(&job->survey, COPY_FILE))
+        say("Record the root password outside this machine now. It is in %s.\n"
+            "The store's secrets are in %s, and the data directories have only an\n"
+            "encrypted copy. If the system disk fails, this command opens it with that password.\n",
+            job->conf.options.root_password_file, dir);
+    else if (*dir)
         say("The store's secrets are only in %s. Back that directory up now, or\n"
             "you lose all access keys with the system disk; see larder-secrets(7).\n",
             dir);
@@ -348,7 +388,23 @@ static void say_verdict(const struct job *job)
 
 /* --- The job --- */
 
-static bool init(struct job *job)
+static bool start_store(struct job *job)
+{
+    if (!service_enable(&job->service) || !service_start(&job->service))
+        return false;
+    return job_await_disks(job) && job_await(job, is_ready, "the store is ready");
+}
+
+/* The operator learns of the present root password before the former one stops working. */
+static bool finish_reopening(struct job *job)
+{
+    if (!reopen_update_password(job))
+        return false;
+    say_verdict(job);
+    return reopen_drop_former_copy(job);
+}
+
+static bool create_or_continue(struct job *job)
 {
     bool has_store = job->survey.members != NULL;
     bool may_continue = has_store ? check_same_store(job) : plan(job);
@@ -361,13 +417,68 @@ static bool init(struct job *job)
 
     if (!has_store && !create_store(job))
         return false;
-    if (!service_enable(&job->service) || !service_start(&job->service))
+    if (!start_store(job))
         return false;
 
-    if (!job_await_disks(job) || !job_await(job, is_ready, "the store is ready"))
-        return false;
+    /* An interrupted run may have reopened the store with its former password. */
+    if (disk_survey_find_file(&job->survey, FORMER_COPY_FILE))
+        return finish_reopening(job);
     say_verdict(job);
     return true;
+}
+
+static bool reopen(struct job *job, struct reopening *reopening)
+{
+    bool is_conf_lost = !job->survey.members;
+    if (!check_password(job) || !reopen_plan(job, reopening))
+        return false;
+    if (!edit_conf(job, standards_for_reopening(reopening)))
+        return false;
+    if (job_end_if_dry_run(job))
+        return true;
+
+    if (!service_stop(&job->service) || !reopen_restore(job, reopening))
+        return false;
+    if (!job_save(job) || !job_reload(job))
+        return false;
+    if (is_conf_lost)
+        say("The disks remember only some settings, so check 'larder config' afterwards.\n");
+
+    return start_store(job) && finish_reopening(job);
+}
+
+/* Returns whether the surveyed directories have a store whose configuration or secrets are lost. */
+static bool needs_reopening(const struct job *job, const struct disk_survey *survey)
+{
+    char token[FILE_PATH_SIZE];
+    if (!reopen_is_possible(survey))
+        return false;
+    if (!job->survey.members)
+        return true;
+    return lists_directories(job) && !stored_token_find(survey->members, token);
+}
+
+static bool init(struct job *job)
+{
+    struct reopening *reopening = calloc(1, sizeof *reopening);
+    if (!reopening) {
+        output_error("out of memory");
+        return false;
+    }
+
+    bool ok = true;
+    for (size_t i = 0; i < job->count && ok; i++)
+        ok = disk_survey_add(&reopening->survey, job->paths[i]);
+    if (ok && needs_reopening(job, &reopening->survey))
+        ok = reopen(job, reopening);
+    else if (ok)
+        ok = create_or_continue(job);
+
+    disk_survey_free(&reopening->survey);
+    secrets_copy_free(&reopening->copy);
+    buf_free(&reopening->password);
+    free(reopening);
+    return ok;
 }
 
 /* --- The command line --- */
@@ -399,6 +510,9 @@ static const char summary[] =
     "The command creates the directories and /etc/larder/root-password, completes\n"
     "/etc/larder/server.conf, and says how to reach the store. It keeps an existing password and\n"
     "your own settings, and never replaces a store. If it is interrupted, run it again.\n\n"
+    "The store's secrets stay on the system disk, and each DIR gets a copy that is encrypted with\n"
+    "the root password. Record that password elsewhere. After a reinstallation, the same command\n"
+    "reopens the store. It asks for the password, or reads it from standard input.\n\n"
     "For a store of several machines, run it on only one, and add the others with 'larder join'.\n"
     "To try larder without a service, run 'larder server DIR' instead.\n"
     "Exit status: 0 the store is ready, 1 it was refused or is unfinished, 2 usage error.\n\n"
@@ -419,7 +533,7 @@ int init_run(int argc, char **argv)
         {"root-user", 0, OPTION_TEXT, (void *)&details.root_user, 0, 0, NULL, "NAME",
          "name of the administrator's access key (default: " DEFAULT_ROOT_USER ")"},
         {"secrets-on-system-disk", 0, OPTION_FLAG, &details.has_secrets_dir, 0, 0, NULL, NULL,
-         "keep the store's secrets off the data disks; you must then back them up"},
+         "keep the store's secrets off the data disks, which is the default"},
         {"dry-run", 'n', OPTION_FLAG, &o.dry_run, 0, 0, NULL, NULL,
          "only check, and say what would happen"},
         {"allow-shared", 0, OPTION_FLAG, &o.allow_shared, 0, 0, NULL, NULL,

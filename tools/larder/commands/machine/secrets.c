@@ -6,6 +6,8 @@
  * 2. It waits while the operator carries that secret to the other machines with `larder join`. The
  *    secret must not travel through the store, because a thief has the store's keys.
  * 3. It rotates all secret keys. That comes last, because a thief could read them until then.
+ *    The former root password opens the encrypted copy of the secrets until the operator has been
+ *    told to record the new one (reopen.h).
  *
  * A comment in server.conf marks the job as unfinished. It has the fingerprint of the new secret,
  * and is saved first, so a repeated run can tell whether that secret has reached its file.
@@ -25,6 +27,7 @@
 #include "common/protocol/routes.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/commands/keys/key_rotation.h"
+#include "tools/larder/commands/machine/reopen.h"
 #include "tools/larder/commands/machine/secrets_probe.h"
 #include "tools/larder/commands/machine/store_steps.h"
 #include "tools/larder/offsite/config.h"
@@ -99,6 +102,28 @@ void secrets_warn_if_unfinished(void)
                      "old secrets may still work. Machines that have the old secrets seem to be "
                      "down until they have run 'larder join'. Unless that command is still "
                      "running here, continue with 'larder secrets replace ~/new-keys'");
+}
+
+/* Returns whether a data directory is on another file system than the secrets directory would be.
+ */
+static bool has_separate_disk(const struct membership *members)
+{
+    struct stat system, disk;
+    if (stat(SERVICE_STATE_DIR, &system))
+        return true;
+
+    for (size_t i = 0; i < members->disk_count; i++)
+        if (!stat(members->disks[i].path, &disk) && disk.st_dev != system.st_dev)
+            return true;
+    return false;
+}
+
+void secrets_advise_moving(const struct membership *members)
+{
+    if (members->secured && !members->secrets_at[0] && has_separate_disk(members))
+        output_error("this machine's data disks have the store's secrets, so a disk that leaves "
+                     "your hands opens the store. To move them, run 'larder config set "
+                     "secrets-dir " SERVICE_SECRETS_DIR "'; see larder-secrets(7)");
 }
 
 /* --- Checks --- */
@@ -448,6 +473,18 @@ static bool update_root_password(const struct job *job, const char *keys_path)
     return ok;
 }
 
+/* Waits until the new root password opens this machine's encrypted copy, if it has one. */
+static bool await_encrypted_copy(const struct job *job, const char *keys_path)
+{
+    SCOPED_BUF password = BUF_INIT;
+    const char *user = job->conf.options.root_user;
+    service_become_root();
+    bool has_password = user && key_rotation_read_secret(keys_path, user, &password);
+    service_become_user(&job->service);
+
+    return !has_password || reopen_await_password(job, buf_text(&password));
+}
+
 /* Reads the access key of this machine's offsite copy. Returns false if no copy is set up. */
 static bool read_copy_key(const struct job *job, struct copy_key *key)
 {
@@ -516,8 +553,11 @@ static void say_tasks(const struct job *job, const struct replacement *replaceme
     const struct membership *members = job->survey.members;
     const char *home = disk_survey_find_file(&job->survey, "security/ca.pem");
 
-    say("\nThese tasks remain:\n"
-        "  - Check 'larder key list' and the bucket policies, because a thief may have added an\n"
+    say("\nThese tasks remain:\n");
+    if (replacement->rotation.has_root_key || disk_survey_find_file(&job->survey, COPY_FILE))
+        say("  - Record the new root password outside the store's machines. You need it to\n"
+            "    reopen the store if the system disk fails.\n");
+    say("  - Check 'larder key list' and the bucket policies, because a thief may have added an\n"
         "    access key or changed a policy.\n"
         "  - Give each client its secret key from %s. Then delete %s*.\n",
         replacement->keys_path, replacement->keys_path);
@@ -565,13 +605,20 @@ static bool finish(struct job *job, struct replacement *replacement)
 
     struct copy_key old_key;
     bool has_copy = read_copy_key(job, &old_key);
+    if (!reopen_keep_former_copy(job, &replacement->secret))
+        return false;
     if (!rotate_keys(job, replacement))
         return false;
     bool has_saved_password = update_root_password(job, replacement->keys_path);
     if (has_copy)
         renew_offsite_copy(job, &old_key, replacement);
+    if (!await_encrypted_copy(job, replacement->keys_path))
+        return false;
+
     say_tasks(job, replacement, has_saved_password);
     warn_of_separate_volumes(job->survey.members);
+    if (!reopen_drop_former_copy(job))
+        return false;
 
     conf_edit_set_comment(&job->conf.text, UNFINISHED, false);
     if (!job_save(job))

@@ -1,4 +1,4 @@
-/* What other commands need to know about `larder secrets replace`. */
+/* What other commands need to know about the store's secrets and their replacement. */
 #ifndef LARDER_TOOLS_MACHINE_SECRETS_H
 #define LARDER_TOOLS_MACHINE_SECRETS_H
 
@@ -7,6 +7,7 @@
 #include "common/base/attr.h"
 
 struct job;
+struct membership;
 
 /* Checks that no running machine of the store has other secrets than this machine. The job must
  * have a store, but its service may be stopped. On failure, it prints an error. */
@@ -14,5 +15,7 @@ bool secrets_check_same_everywhere(struct job *job) MUST_CHECK;
 /* Prints a warning if the command uses the service's store, and this machine has begun to replace
  * the secrets but has not finished. */
 void secrets_warn_if_unfinished(void);
+/* Advises a secrets directory if this record of the service has its secrets on the data disks. */
+void secrets_advise_moving(const struct membership *members);
 
 #endif

@@ -11,6 +11,7 @@
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/joining/founding.h"
 #include "tools/larder/server/security/certificates.h"
+#include "tools/larder/server/security/secrets_copy.h"
 #include "tools/larder/server/security/secrets_dir.h"
 #include "tools/larder/terminal/output.h"
 
@@ -116,6 +117,14 @@ static bool keeps_ca(const struct machine *machine)
            certificates_signed_by(&ca, &machine->token.ca);
 }
 
+static bool has_encrypted_copy(const struct membership *members)
+{
+    for (size_t i = 0; i < members->disk_count; i++)
+        if (directories_uses(&members->disks[i]) && files_exist(&members->disks[i], COPY_FILE))
+            return true;
+    return false;
+}
+
 bool stored_token_derive(struct machine *machine)
 {
     const struct membership *members = machine->members;
@@ -142,6 +151,11 @@ bool stored_token_derive(struct machine *machine)
     if (ok)
         output_error("this machine's secrets in %s are missing or outdated, so they are derived "
                      "from the cluster secret",
+                     place);
+    else if (!members->joined && has_encrypted_copy(members))
+        output_error("this machine's secrets in %s are missing or outdated. To restore them with "
+                     "the root password, run 'larder init' with the store's directories; see "
+                     "larder-secrets(7), 'The secrets directory is lost'",
                      place);
     else
         output_error("this machine's secrets in %s are missing or outdated. Restore them from a "

@@ -1,6 +1,7 @@
 /* Decides when the credentials file is exchanged with the store (mirror.h). */
 #include "tools/larder/server/security/access_keys.h"
 
+#include <fcntl.h>
 #include <unistd.h>
 
 #include "common/base/json.h"
@@ -13,8 +14,6 @@
 #include "tools/larder/server/security/mirror.h"
 #include "tools/larder/server/security/secrets_dir.h"
 #include "tools/larder/terminal/output.h"
-
-#define PREVIOUS_SECRET "security/previous-secret"
 
 enum {
     BACKOFF_FACTOR = 4, /* The pause after a failed attempt, as a multiple of its duration. */
@@ -45,6 +44,15 @@ bool access_keys_keep_secret(const struct machine *machine, const struct buf *la
         return files_write(home, PREVIOUS_SECRET, last, FILE_PRIVATE);
     (void)unlinkat(home->fd, PREVIOUS_SECRET, 0);
     return true;
+}
+
+void access_keys_read_previous_secret(const struct machine *machine, struct buf *secret)
+{
+    const char *given = machine->options->previous_secret;
+    bool is_read = given ? !durable_read(AT_FDCWD, given, secret)
+                         : files_read(secrets_home(machine), PREVIOUS_SECRET, secret);
+    if (!is_read)
+        buf_clear(secret);
 }
 
 /* Overwrites the previous secret with the current one. The file is not deleted, because a master

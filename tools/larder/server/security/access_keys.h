@@ -12,6 +12,8 @@
 #include "common/base/attr.h"
 #include "common/base/buf.h"
 
+#define PREVIOUS_SECRET "security/previous-secret"
+
 struct child;
 struct machine;
 
@@ -29,6 +31,8 @@ struct access_keys {
 /* If the cluster secret differs from `last`, that of the last start, this keeps the old one until
  * the access keys have been encrypted again. Call it before the token is written. */
 bool access_keys_keep_secret(const struct machine *machine, const struct buf *last) MUST_CHECK;
+/* Reads that old secret into an empty buffer, which stays empty if there is none. */
+void access_keys_read_previous_secret(const struct machine *machine, struct buf *secret);
 /* Adds the master's options for access keys. */
 void access_keys_add_options(const struct machine *machine, struct child *child);
 /* Sends the file's changes to the store, and the store's to the mirror. Call it every second or so.

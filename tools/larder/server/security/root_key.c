@@ -418,6 +418,12 @@ static bool has_operator_changed_key(const struct machine *machine)
            !buf_equal(&last, &now);
 }
 
+bool root_key_is_new(const struct machine *machine)
+{
+    return machine->root_key.name && (!files_exist(secrets_home(machine), LAST_KEY_FILE) ||
+                                      has_operator_changed_key(machine));
+}
+
 /* Returns whether the store has replaced the key that this machine's last start had too. The mirror
  * must not get that key, because it would apply while a restored index awaits its repair. */
 static bool is_superseded(const struct machine *machine, const struct buf *content)
@@ -458,6 +464,37 @@ bool root_key_write(struct machine *machine)
         report(key);
     edited_file_close(&file);
     return ok;
+}
+
+struct search {
+    const char *name;
+    struct buf *user, *secret;
+    bool is_found;
+};
+
+static void search_account(void *arg, const struct account_line *line)
+{
+    struct search *search = arg;
+    const char *name = account_name(line->account);
+    bool is_root = search->name ? strcmp(name, search->name) == 0
+                                : strcmp(line->comment, ACCOUNT_ROOT_MARK) == 0;
+    if (!is_root)
+        return;
+
+    buf_clear(search->user);
+    buf_adds(search->user, name);
+    buf_clear(search->secret);
+    buf_adds(search->secret, account_secret(line->account));
+    search->is_found = true;
+}
+
+bool root_key_find(const struct buf *accounts, const char *name, struct buf *user,
+                   struct buf *secret)
+{
+    struct search search = {name, user, secret, false};
+    SCOPED_BUF why = BUF_INIT;
+    (void)!credentials_scan_eager(accounts, MIRROR_NAME, search_account, &search, &why);
+    return search.is_found;
 }
 
 /* --- The store --- */

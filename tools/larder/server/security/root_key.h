@@ -49,5 +49,11 @@ bool root_key_write(struct machine *machine) MUST_CHECK;
 /* Makes sure that the running store has the key, which an outdated mirror cannot achieve, or warns
  * that it was revoked. On failure, it prints nothing, and appends the reason to `why`. */
 bool root_key_store(struct machine *machine, struct buf *why) MUST_CHECK;
+/* Returns whether the machine's last start had no root access key, or had another. */
+bool root_key_is_new(const struct machine *machine) MUST_CHECK;
+/* Finds the account `name` in a credentials file, or the marked account if `name` is NULL, and
+ * replaces the content of `user` and `secret`. If there is none, it only returns false. */
+bool root_key_find(const struct buf *accounts, const char *name, struct buf *user,
+                   struct buf *secret) MUST_CHECK;
 
 #endif

@@ -21,6 +21,7 @@
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/joining/stored_token.h"
 #include "tools/larder/server/options/given.h"
+#include "tools/larder/server/security/secrets_copy.h"
 #include "tools/larder/terminal/output.h"
 
 /* Outside the folder in use, these files are copies or outdated. Any other file may be unique. */
@@ -399,6 +400,16 @@ static size_t clear(const struct machine *machine, const struct disk *dir)
     return ok ? source.deleted : 0;
 }
 
+/* Deletes the encrypted copies, which nothing updates once the secrets are back on the disks. */
+static void drop_copies(const struct membership *members)
+{
+    for (size_t i = 0; i < members->disk_count; i++) {
+        const struct disk *disk = &members->disks[i];
+        if (directories_uses(disk) && secrets_copy_write(disk, FORMER_COPY_FILE, NULL))
+            (void)!secrets_copy_write(disk, COPY_FILE, NULL);
+    }
+}
+
 /* Every start clears the disks, because one may have been missing when the secrets moved. */
 void secrets_dir_finish(struct machine *machine)
 {
@@ -422,6 +433,9 @@ void secrets_dir_finish(struct machine *machine)
     if (!directories_save(machine))
         return;
 
+    if (was_on && !is_on)
+        drop_copies(members);
+
     size_t moved = clear(machine, &machine->former_secrets);
     if (moved)
         output_error("the secrets have moved from %s to %s", machine->former_secrets.path,
@@ -438,8 +452,8 @@ void secrets_dir_finish(struct machine *machine)
     }
 
     if (deleted)
-        output_error("the secrets have moved from the data disks to %s, so back up that directory. "
+        output_error("the secrets have moved from the data disks to %s%s. "
                      "The disks' free space still has the old secrets, which stay valid until you "
                      "replace them; " SEE_LEAK,
-                     home->path);
+                     home->path, machine->copy_keeper.is_on ? "" : ", so back up that directory");
 }

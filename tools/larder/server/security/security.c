@@ -654,6 +654,7 @@ bool security_prepare(struct machine *machine)
     token_free(&last);
 
     if (ok) {
+        copy_keeper_begin(machine);
         directories_save(machine);
         security_refresh(machine);
         client_conf_write(machine);
@@ -684,6 +685,7 @@ void security_refresh(struct machine *machine)
     follow_given_ca(machine);
     if (machine->members->secured)
         (void)write_token(machine);
+    copy_keeper_refresh(machine);
 
     /*
      * The other disks get copies of all files but the server's certificate. With --secrets-dir,
@@ -702,6 +704,7 @@ void security_free(struct machine *machine)
     token_free(&machine->token);
     buf_free(&machine->token_text);
     access_keys_free(&machine->access_keys);
+    copy_keeper_free(&machine->copy_keeper);
     for (size_t i = 0; i < SECURITY_FILES; i++)
         buf_free(&machine->copied[i]);
 }

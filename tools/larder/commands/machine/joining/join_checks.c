@@ -75,7 +75,7 @@ bool join_check_member(const struct job *job, const struct token *token)
     if (strcmp(members->store, token->store) != 0)
         output_error("%s belongs to a different store from the token, so nothing was changed. If "
                      "you no longer need that store, run 'systemctl stop " SERVICE_UNIT
-                     "', and move its directories away",
+                     "', and move its directories and any " SERVICE_SECRETS_DIR " away",
                      members->disks[0].path);
     else if (!fits && !job->keeps_disks)
         output_error("this machine is already part of the store, with %zu disk%s, beginning with "

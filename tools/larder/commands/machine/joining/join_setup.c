@@ -119,13 +119,10 @@ static void edit_conf(struct job *job, const struct contact *contact)
             conf_edit_add(text, "dir", job->paths[i]);
     }
 
-    /*
-     * Keep the secrets in the service's usual secrets directory if the member has done so before,
-     * or if the machine that wrote the token has a secrets directory.
+    /* A new machine keeps its secrets off the data disks, and a member keeps them where they are.
      */
-    bool has_usual_dir = job->survey.members
-                             ? strcmp(job->survey.members->secrets_at, SERVICE_SECRETS_DIR) == 0
-                             : token->has_secrets_dir;
+    bool has_usual_dir =
+        !job->survey.members || strcmp(job->survey.members->secrets_at, SERVICE_SECRETS_DIR) == 0;
     if (has_usual_dir && !job->conf.options.settings[SETTING_SECRETS_DIR])
         conf_edit_set(text, "secrets-dir", SERVICE_SECRETS_DIR);
 

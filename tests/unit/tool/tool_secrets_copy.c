@@ -1,0 +1,95 @@
+/* Which machines keep an encrypted copy of their secrets, and what opens such a copy. */
+#include <string.h>
+
+#include "tests/unit/rows.h"
+#include "tools/larder/server/security/copy_keeper.h"
+#include "tools/larder/server/security/secrets_copy.h"
+
+#define BUF_OF(text) ((struct buf){.data = (char *)(text), .len = sizeof(text) - 1})
+#define SECRET       "the cluster secret\n"
+#define PASSWORD     "the root password"
+
+START_TEST(only_a_change_by_the_operator_begins_a_copy)
+{
+    static const struct {
+        const char *name;
+        struct copy_facts facts;
+        bool is_wanted;
+    } rows[] = {
+        {"a new store, or a move",
+         {.has_secrets_dir = true, .has_password_file = true, .is_moving = true},
+         true},
+        {"a new root password",
+         {.has_secrets_dir = true, .has_password_file = true, .has_new_root_key = true},
+         true},
+        {"an upgrade", {.has_secrets_dir = true, .has_password_file = true}, false},
+        {"a copy outlasts the root access key's settings",
+         {.has_secrets_dir = true, .has_copy = true},
+         true},
+        {"the secrets are on the disks",
+         {.has_copy = true, .has_password_file = true, .is_moving = true},
+         false},
+        {"a machine that has joined",
+         {.has_secrets_dir = true,
+          .can_join_again = true,
+          .has_password_file = true,
+          .is_moving = true},
+         false},
+        {"a password in a variable",
+         {.has_secrets_dir = true, .is_moving = true, .has_new_root_key = true},
+         false},
+    };
+
+    FOR_EACH (row, rows)
+        ck_row(copy_keeper_is_wanted(&row->facts) == row->is_wanted);
+}
+END_TEST
+
+START_TEST(the_content_keeps_a_previous_secret_that_is_not_text)
+{
+    const struct secrets_copy written = {.token = {.store = "0123456789abcdef0123456789abcdef",
+                                                   .master = "store1:3000",
+                                                   .replicas = 1,
+                                                   .secret = BUF_OF(SECRET)},
+                                         .previous_secret = BUF_OF("\xff\0binary"),
+                                         .root_user = BUF_OF("owner")};
+    struct secrets_copy parsed = {0};
+    SCOPED_BUF content = BUF_INIT;
+
+    secrets_copy_format(&written, &content);
+    ck_assert(secrets_copy_parse(&parsed, &content));
+
+    ck_assert(buf_equal(&parsed.token.secret, &written.token.secret));
+    ck_assert(buf_equal(&parsed.previous_secret, &written.previous_secret));
+    ck_assert(buf_equal(&parsed.root_user, &written.root_user));
+    secrets_copy_free(&parsed);
+}
+END_TEST
+
+START_TEST(a_file_opens_only_intact_and_with_its_password)
+{
+    SCOPED_BUF file = BUF_INIT, content = BUF_INIT, ignored = BUF_INIT;
+    ck_assert(secrets_copy_encrypt(&BUF_OF(SECRET), &BUF_OF("content"), PASSWORD, &file));
+    ck_assert(secrets_copy_is_of(&file, &BUF_OF(SECRET)));
+    ck_assert(!secrets_copy_is_of(&file, &BUF_OF("another secret")));
+
+    ck_assert(secrets_copy_decrypt(&file, PASSWORD, &content));
+    ck_assert_str_eq(buf_text(&content), "content");
+    ck_assert(!secrets_copy_decrypt(&file, "another password", &ignored));
+
+    file.data[file.len - 1] ^= 1;
+    ck_assert(!secrets_copy_decrypt(&file, PASSWORD, &ignored));
+    buf_truncate(&file, strlen("larder-secrets 1 "));
+    ck_assert(!secrets_copy_decrypt(&file, PASSWORD, &ignored));
+}
+END_TEST
+
+int main(void)
+{
+    const TTest *const tests[] = {only_a_change_by_the_operator_begins_a_copy,
+                                  the_content_keeps_a_previous_secret_that_is_not_text,
+                                  a_file_opens_only_intact_and_with_its_password, NULL};
+    Suite *suite = suite_create("tool_secrets_copy");
+    suite_case(suite, "secrets_copy", tests);
+    return suite_run(suite);
+}

@@ -1,0 +1,200 @@
+/* Decides when the encrypted copy of the secrets is written, and with which password. */
+#include "tools/larder/server/security/copy_keeper.h"
+
+#include <fcntl.h>
+#include <stdio.h>
+#include <string.h>
+
+#include "common/base/loop.h"
+#include "tools/larder/server/disks/directories.h"
+#include "tools/larder/server/failover/role.h"
+#include "tools/larder/server/files.h"
+#include "tools/larder/server/security/secrets_copy.h"
+#include "tools/larder/terminal/output.h"
+
+enum { RETRY_MS = 60 * 1000 };
+
+bool copy_keeper_is_wanted(const struct copy_facts *facts)
+{
+    if (!facts->has_secrets_dir)
+        return false;
+    if (facts->has_copy)
+        return true;
+    return !facts->can_join_again && facts->has_password_file &&
+           (facts->is_moving || facts->has_new_root_key);
+}
+
+/* Takes the root access key from the mirror, or else from the options. */
+static void find_root_key(struct machine *machine)
+{
+    struct copy_keeper *keeper = &machine->copy_keeper;
+    const struct root_key *given = &machine->root_key;
+    SCOPED_BUF accounts = BUF_INIT;
+    if (machine->access_keys.has_synced)
+        buf_assign(&accounts, &machine->access_keys.synced);
+    else if (durable_read(AT_FDCWD, machine->paths.credentials, &accounts))
+        buf_clear(&accounts);
+
+    keeper->revision = machine->access_keys.revision;
+    if (root_key_find(&accounts, given->name, &keeper->root_user, &keeper->root_password))
+        return;
+    if (given->name) {
+        buf_clear(&keeper->root_user);
+        buf_adds(&keeper->root_user, given->name);
+        buf_assign(&keeper->root_password, &given->secret);
+    }
+}
+
+/* Appends the copy's content. It leaves out the parts of the token that change often. */
+static void format_content(const struct machine *machine, struct buf *content)
+{
+    const struct membership *members = machine->members;
+    SCOPED_BUF previous = BUF_INIT;
+    access_keys_read_previous_secret(machine, &previous);
+
+    /* This struct borrows its buffers, so it must not be freed. */
+    struct secrets_copy copy = {.token = {.tls = members->tls,
+                                          .revoked = members->revoked,
+                                          .secret = machine->token.secret,
+                                          .ca = machine->token.ca,
+                                          .ca_key = machine->token.ca_key,
+                                          .replicas = members->replicas},
+                                .previous_secret = previous,
+                                .root_user = machine->copy_keeper.root_user};
+    memcpy(copy.token.store, members->store, sizeof copy.token.store);
+    (void)snprintf(copy.token.master, sizeof copy.token.master, "%s", role_founder(machine));
+    secrets_copy_format(&copy, content);
+}
+
+/* One pass over the disks. */
+struct update {
+    struct buf content;
+    struct buf file;       /* An encrypted form of the content, once there is one. */
+    bool has_new_password; /* The password has opened no copy so far. */
+};
+
+/* Returns whether a disk's file has the content. If so, the other disks get the same file. */
+static bool adopt_file(struct update *update, const struct buf *file, const char *password)
+{
+    SCOPED_BUF content = BUF_INIT;
+    if (update->file.len)
+        return buf_equal(file, &update->file);
+    if (!secrets_copy_decrypt(file, password, &content))
+        return false;
+
+    update->has_new_password = false;
+    if (!buf_equal(&content, &update->content))
+        return false;
+    buf_assign(&update->file, file);
+    return true;
+}
+
+static bool update_disk(const struct machine *machine, const struct disk *disk,
+                        struct update *update)
+{
+    const char *password = buf_text(&machine->copy_keeper.root_password);
+    SCOPED_BUF file = BUF_INIT;
+    if (secrets_copy_read(disk, COPY_FILE, &file) && adopt_file(update, &file, password))
+        return true;
+
+    if (!update->file.len &&
+        !secrets_copy_encrypt(&machine->token.secret, &update->content, password, &update->file)) {
+        buf_clear(&update->file);
+        output_error("cannot encrypt the copy of the secrets: out of memory");
+        return false;
+    }
+    return secrets_copy_write(disk, COPY_FILE, &update->file);
+}
+
+/* Gives each disk in use the content, and returns whether all of them have it. */
+static bool update_disks(const struct machine *machine, const struct buf *content)
+{
+    struct update update = {.content = *content, .has_new_password = true};
+    bool ok = true;
+    for (size_t i = 0; i < machine->members->disk_count; i++) {
+        const struct disk *disk = &machine->members->disks[i];
+        if (directories_uses(disk) && !update_disk(machine, disk, &update))
+            ok = false;
+    }
+
+    if (!ok)
+        output_error("warning: a data disk lacks the current encrypted copy of the secrets, so it "
+                     "may be unable to restore a lost system disk. Check that disk");
+    else if (update.has_new_password && !machine->options->setup_only)
+        output_error(
+            "the present root password opens the copy of the secrets on the data disks. "
+            "Record it outside this machine, because you need it if the system disk fails");
+    buf_free(&update.file);
+    return ok;
+}
+
+void copy_keeper_begin(struct machine *machine)
+{
+    const struct membership *members = machine->members;
+    struct copy_keeper *keeper = &machine->copy_keeper;
+    struct copy_facts facts = {.has_secrets_dir = members->secured && machine->secrets.path[0],
+                               .can_join_again = members->joined || machine->options->peers.count,
+                               .has_password_file = machine->options->root_password_file != NULL,
+                               .is_moving = !members->secrets_at[0],
+                               .has_new_root_key = root_key_is_new(machine)};
+
+    bool is_outdated = false;
+    for (size_t i = 0; i < members->disk_count; i++) {
+        const struct disk *disk = &members->disks[i];
+        SCOPED_BUF file = BUF_INIT;
+        if (!directories_uses(disk))
+            continue;
+
+        facts.has_copy |= files_exist(disk, COPY_FILE);
+        is_outdated |= !secrets_copy_read(disk, COPY_FILE, &file) ||
+                       !secrets_copy_is_of(&file, &machine->token.secret);
+    }
+
+    keeper->is_on = copy_keeper_is_wanted(&facts);
+    if (!keeper->is_on || !is_outdated)
+        return;
+
+    SCOPED_BUF content = BUF_INIT;
+    find_root_key(machine);
+    format_content(machine, &content);
+    if (keeper->root_password.len)
+        (void)update_disks(machine, &content); /* copy_keeper_refresh() tries again. */
+}
+
+void copy_keeper_refresh(struct machine *machine)
+{
+    struct copy_keeper *keeper = &machine->copy_keeper;
+
+    /* Until the store has accepted or refused the given password, that may be a revoked one. */
+    bool is_settled = machine->access_keys.has_synced &&
+                      (!machine->root_key.name || machine->root_key.is_settled);
+    if (!keeper->is_on || !is_settled || loop_now_ms() < keeper->retry_ms)
+        return;
+
+    if (!keeper->root_password.len || keeper->revision != machine->access_keys.revision)
+        find_root_key(machine);
+    if (!keeper->root_password.len)
+        return;
+
+    SCOPED_BUF content = BUF_INIT;
+    format_content(machine, &content);
+    if (buf_equal(&content, &keeper->content) &&
+        buf_equal(&keeper->root_password, &keeper->password))
+        return;
+
+    if (!update_disks(machine, &content)) {
+        keeper->retry_ms = loop_now_ms() + RETRY_MS;
+        buf_clear(&keeper->content);
+        return;
+    }
+    buf_assign(&keeper->content, &content);
+    buf_assign(&keeper->password, &keeper->root_password);
+}
+
+void copy_keeper_free(struct copy_keeper *keeper)
+{
+    buf_free(&keeper->content);
+    buf_free(&keeper->password);
+    buf_free(&keeper->root_user);
+    buf_free(&keeper->root_password);
+}

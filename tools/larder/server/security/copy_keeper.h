@@ -1,0 +1,46 @@
+/*
+ * Keeps the encrypted copy (secrets_copy.h) up to date while `larder server` starts and runs.
+ *
+ * The password is the secret key that the root access key has in the store. The copy therefore
+ * follows a rotation, wherever that was made, and a revoked password does not open it.
+ */
+#ifndef LARDER_TOOLS_COPY_KEEPER_H
+#define LARDER_TOOLS_COPY_KEEPER_H
+
+#include <stdbool.h>
+#include <stdint.h>
+
+#include "common/base/attr.h"
+#include "common/base/buf.h"
+
+struct machine;
+
+struct copy_keeper {
+    bool is_on;
+    struct buf content, password;        /* What all disks in use are known to have. */
+    struct buf root_user, root_password; /* The root access key at this revision of the accounts. */
+    uint64_t revision;
+    uint64_t retry_ms; /* After a failure, nothing is written before this time. */
+};
+
+/* What a start knows when it decides whether the machine keeps a copy. */
+struct copy_facts {
+    bool has_secrets_dir;
+    bool has_copy;          /* One of the disks has a copy. */
+    bool can_join_again;    /* The machine has joined, or has --machines. */
+    bool has_password_file; /* `larder init` cannot restore a password that is in a variable. */
+    bool is_moving;         /* This start is the first with a secrets directory. */
+    bool has_new_root_key;  /* The last start had no root access key, or had another. */
+};
+
+/* Only a change by the operator begins a copy, and an upgrade never does. */
+bool copy_keeper_is_wanted(const struct copy_facts *facts) MUST_CHECK;
+
+/* Writes the copy to each disk that lacks the present cluster secret. Call it when the secrets are
+ * ready, and before the record revokes their predecessors. A failure is printed. */
+void copy_keeper_begin(struct machine *machine);
+/* Writes the copy again if the secrets or the password have changed. Call it every second or so. */
+void copy_keeper_refresh(struct machine *machine);
+void copy_keeper_free(struct copy_keeper *keeper);
+
+#endif

@@ -1,0 +1,53 @@
+/*
+ * The *encrypted copy* is a file on each data disk of a machine that has a secrets directory. It
+ * has the cluster secret and the CA, encrypted with the root password, so that `larder init` can
+ * restore them after the system disk is lost. copy_keeper.h keeps it up to date.
+ *
+ * The file is a *heading* of one line, followed by the encrypted *content*. The heading names the
+ * cluster secret by its fingerprint, so an outdated copy can be recognized without a password.
+ *
+ * The disks need not be open. These functions print nothing, unless their comment says otherwise.
+ */
+#ifndef LARDER_TOOLS_SECRETS_COPY_H
+#define LARDER_TOOLS_SECRETS_COPY_H
+
+#include "tools/larder/server/joining/token.h"
+
+#define COPY_FILE "secrets.enc"
+/* While `larder secrets replace` changes the root password, the former password opens this file. */
+#define FORMER_COPY_FILE COPY_FILE ".former"
+
+struct secrets_copy {
+    struct token token;         /* It has no roster and no volumes. */
+    struct buf previous_secret; /* The access keys may still need this secret. It may be empty. */
+    struct buf root_user;
+};
+
+/* Appends the content, before its encryption. */
+void secrets_copy_format(const struct secrets_copy *copy, struct buf *content);
+/* Parses the content into a zeroed struct. Call secrets_copy_free() even after a failure. */
+bool secrets_copy_parse(struct secrets_copy *copy, const struct buf *content) MUST_CHECK;
+void secrets_copy_free(struct secrets_copy *copy); /* Leaves a zeroed struct. */
+
+/* These two append the file or its content, and block like those of password_cipher.h. */
+bool secrets_copy_encrypt(const struct buf *secret, const struct buf *content, const char *password,
+                          struct buf *file) MUST_CHECK;
+bool secrets_copy_decrypt(const struct buf *file, const char *password,
+                          struct buf *content) MUST_CHECK;
+/* Returns whether the file's heading names this cluster secret. */
+bool secrets_copy_is_of(const struct buf *file, const struct buf *secret) MUST_CHECK;
+
+/* In the following functions, `name` is COPY_FILE or FORMER_COPY_FILE. */
+
+/* Replaces the content of `file`. Returns false unless the disk has a file with a heading. */
+bool secrets_copy_read(const struct disk *disk, const char *name, struct buf *file) MUST_CHECK;
+/* Durably replaces the file, or deletes it if `file` is NULL. It then overwrites the old blocks,
+ * which a leaked password might open. On failure, it prints an error and returns false. */
+bool secrets_copy_write(const struct disk *disk, const char *name,
+                        const struct buf *file) MUST_CHECK;
+
+/* Opens any of the machine's copies that has its latest cluster secret, into a zeroed struct. */
+bool secrets_copy_open(const struct membership *members, const char *password,
+                       struct secrets_copy *copy) MUST_CHECK;
+
+#endif
