@@ -127,6 +127,17 @@ class FstabTest(NetworkTest):
 
 
 class ServiceTest(ServerTest):
+    def test_options_for_one_start_are_refused_in_a_file(self):
+        store = self.local_machine()
+        store.run("a", "b", "--setup-only")
+        wipe(store / "b")  # An unmounted disk looks the same.
+
+        for line in "replace = b", "allow-loss":
+            with self.subTest(line):
+                (store / "server.conf").write_text(f"dir = a,b\n{line}\n")
+                self.assert_refused(store, ["--config", "server.conf"],
+                                    "cannot be set in a configuration file", status=2)
+
     def test_the_service_remembers_its_store(self):
         """The service's memory is the file state/has-store, which says that this machine has had a store."""
         store = self.local_machine()
