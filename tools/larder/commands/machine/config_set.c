@@ -204,6 +204,8 @@ static bool judge(const struct job *job)
         }
 
         say("Done: %s is %s.\n", spec->name, row.value);
+        if (strcmp(spec->name, "root-password-file") == 0)
+            say("Record the root password outside this machine, in case its system disk fails.\n");
         if (addresses_has_other_volumes(job->survey.members))
             say_other_machines(spec);
     }
