@@ -5,6 +5,7 @@ The JavaScript and Go SDKs name the operation in the parameter x-id, which `x_id
 
 from command_runner import run_command
 from s3 import S3Test, endpoint_of, text, texts
+from supervised import ServerTest
 
 
 class HostTest(S3Test):
@@ -129,3 +130,15 @@ class HostTest(S3Test):
             with self.subTest(case):
                 refusal = run_command(*master.argv, option, value, exit_status=2)
                 self.assertIn(option, refusal.stderr)
+
+
+class SecuredStoreTest(ServerTest):
+    def test_the_master_knows_the_names_of_the_store(self):
+        store = self.local_machine()
+        store.start("a", "--name", "store.example", "--buckets", "photos,uploads",
+                    env=["LARDER_ROOT_USER=root", "LARDER_ROOT_PASSWORD=the-root-password"])
+
+        refusal = store.s3().put("/uploads/cat.jpg", b"v", {"Host": "photos.store.example"})
+
+        self.expect(refusal, 400)
+        self.assertIn("--s3-domain", text(refusal, "Message"))
