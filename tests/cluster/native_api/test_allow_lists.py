@@ -10,7 +10,6 @@ from harness import md5
 from masters import MastersTest
 from s3 import MIB, S3Test, sha256, text
 from s3_stores import ROOT, S3Masters, credentials
-from waiting import wait_for_log
 
 EMPTY_CRC32 = "AAAAAA=="  # This is 0 in base64, the CRC32 of an empty body.
 WRONG_CRC32 = "AAAAAQ=="  # This is 1 in base64, which matches no body here.
@@ -256,6 +255,7 @@ class AllowListTest(S3Test):
         asking = {"x-amz-server-side-encryption": "AES256"}
 
         self.assert_s3_error(self.s3.put(self.object_key, b"v", asking), 501, "NotImplemented")
+        self.expect(self.cluster.request("PUT", self.object_key, b"v", asking), 501)
 
         self.assert_body(self.s3.get(self.object_key), b"photo")
 
