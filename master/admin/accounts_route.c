@@ -11,6 +11,7 @@
 #include <stdio.h>
 #include <stdlib.h>
 
+#include "common/access/accounts/account_merge.h"
 #include "common/access/accounts/account_request.h"
 #include "common/access/accounts/account_slips.h"
 #include "common/access/accounts/account_table.h"
@@ -349,6 +350,10 @@ static void add_warning(const struct editing *editing, const char *line, struct 
     SCOPED_BUF warning = BUF_INIT;
     if (of_root)
         buf_adds(&warning, of_root);
+    else if (request->wanted.secret.len && account_line_is_root(line))
+        buf_adds(&warning, "this is the new root password. Put it into the file or variable that "
+                           "has the old one. Record it outside the store's machines too, because "
+                           "you need it if a system disk fails");
     else if (adds_user)
         warn_of_named_grants(editing->change.worker->master, request->name.data, &warning);
 

@@ -38,8 +38,8 @@ static const struct remark risks[] = {
     {"lifecycle-day", "If a day becomes shorter, lifecycle rules delete objects earlier."},
     {"abandon-after", "Multipart uploads that have been open for longer will be deleted."},
     {"secrets-dir",
-     "The secrets will move. Unless they are on the data disks, you must back them up; see "
-     "larder-secrets(7)."},
+     "The secrets will move. Unless they are on the data disks, you need the root password or a "
+     "backup if the system disk fails, so record that password elsewhere; see larder-secrets(7)."},
     {"credentials",
      "The store will remove the access keys that it has from its former file, unless "
      "the new file has them too."},
