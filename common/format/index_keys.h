@@ -37,8 +37,8 @@
  *   replaced_seen      The last value of `replaced` that this index acted on.
  *   left_behind        true from when this index goes on without the volume, until it claims the
  *                      volume again (master/volumes/owners/stale.h).
- *   unverified         true from when a takeover finds the volume down, until `larder verify
- *                      --repair` has read it, or it is replaced.
+ *   unverified         true from when a takeover finds the volume down, until the master has
+ *                      checked it (master/repair/audit/returned.h), or it is replaced.
  *   disks              An object with a field for each disk that was ever replaced.
  *
  * Each shard has its own `drained`, `replaced_seen`, `left_behind`, `unverified` and `disks`, and

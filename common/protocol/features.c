@@ -15,6 +15,7 @@ static const struct {
     {FEATURE_VERSIONS, "versions"},       {FEATURE_LATE_CHECKSUM, "late-checksum"},
     {FEATURE_DEPOSITS, "deposits"},       {FEATURE_FRAGMENTS, "fragments"},
     {FEATURE_CLIENT_KEYS, "client-keys"}, {FEATURE_KEPT_TIMES, "kept-times"},
+    {FEATURE_SET_ASIDE, "set-aside"},
 };
 enum { NAMES = sizeof names / sizeof *names };
 

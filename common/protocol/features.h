@@ -23,8 +23,13 @@ enum feature {
     FEATURE_DEPOSITS = 64, /* An upload can wait in a temporary file until the leader adopts it. */
     FEATURE_FRAGMENTS = 128,   /* Fragments can be stored, computed and gathered. */
     FEATURE_CLIENT_KEYS = 256, /* The label of an encrypted object is stored. */
-    FEATURE_KEPT_TIMES = 512   /* The kept time of an imported object is stored and shown. */
+    FEATURE_KEPT_TIMES = 512,  /* The kept time of an imported object is stored and shown. */
+    FEATURE_SET_ASIDE = 1024   /* A file can be set aside, and an UNLINK can be undone. */
 };
+
+/* A DELETE with this header moves the file below this directory in the disk's ".larder". */
+#define HEADER_SET_ASIDE    "Larder-Set-Aside"
+#define SET_ASIDE_DIRECTORY "set-aside"
 
 /* A GET with this parameter returns the intact blocks of a corrupt file
  * (volume/requests/salvage.c). It needs no feature, because an older server responds as to any GET

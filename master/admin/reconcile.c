@@ -12,8 +12,8 @@
  * - ?end clears the mark. If this master is a shard, it first drops the entries of other shards'
  *   keys, in batches, and responds with 202 if the request must be repeated.
  * - ?renew and ?leave extend and release the lease that is described below.
- * - ?verified=VOLUME clears the volume's fact `unverified`. It needs neither a restored index nor
- *   the lease.
+ * - ?trusted=VOLUME clears the volume's fact `unverified`, because the repair has taken over all of
+ *   its files. ?unverified=VOLUME sets that fact, because the repair has left out doubtful ones.
  *
  * Client writes that started before ?begin may still be in progress afterwards. They have finished
  * when `queues.locked_keys` and `queues.commits` in the status are both 0. A body gets 204, 400 or
@@ -76,6 +76,7 @@ struct reconcile {
     bool again;               /* ?end is not finished, and the client must repeat it. */
     struct index_change change;
     bool given_up[VOLUME_DISKS]; /* The value that `volume_change` stores. */
+    bool is_unverified;          /* Likewise. */
     struct registry_change volume_change;
 };
 
@@ -301,9 +302,10 @@ static void set_given_up(struct reconcile *reconcile, const char *volume, const 
 
 /* --- Volumes that have returned --- */
 
-static enum status decide_verified(void *arg UNUSED, bool known, struct volume_facts *facts)
+static enum status decide_verified(void *arg, bool known, struct volume_facts *facts)
 {
-    facts->local.unverified = false;
+    const struct reconcile *reconcile = arg;
+    facts->local.unverified = reconcile->is_unverified;
     return known ? ST_OK : ST_NOT_FOUND;
 }
 
@@ -312,6 +314,7 @@ static void verified_committed(void *reconcile, enum status st)
     reconcile_finish(reconcile, st, NULL);
 }
 
+/* Handles the parameter "trusted" or "unverified". */
 static void set_verified(struct worker *worker, struct http_request *req)
 {
     SCOPED_BUF volume = BUF_INIT;
@@ -324,11 +327,13 @@ static void set_verified(struct worker *worker, struct http_request *req)
                                        .done = verified_committed,
                                        .arg = reconcile,
                                        .loop = worker->loop};
-    if (!input_text(req, "verified", &volume) &&
+    reconcile->is_unverified = http_request_has(req, "unverified");
+    if (!input_text(req, reconcile->is_unverified ? "unverified" : "trusted", &volume) &&
         volumes_find(worker->master->volumes, buf_text(&volume), change->name))
         registry_submit(worker->master->registry, change);
     else
-        reconcile_finish(reconcile, ST_BAD_REQUEST, "verified= must name a volume of the store");
+        reconcile_finish(reconcile, ST_BAD_REQUEST,
+                         "the parameter must name a volume of the store");
 }
 
 /* --- Storing records --- */
@@ -482,8 +487,6 @@ void reconcile_start(struct worker *worker, struct http_request *req)
     if (http_request_has(req, "leave")) {
         release_lease(req);
         http_reply(req, 204, NULL, 0);
-    } else if (http_request_has(req, "verified")) {
-        set_verified(worker, req);
     } else if (!begins && !trust_needs_reconciling(worker->master)) {
         http_reply_status(req, ST_CONFLICT, "this index is not marked as restored");
     } else if (!acquire_lease(req)) {
@@ -495,6 +498,8 @@ void reconcile_start(struct worker *worker, struct http_request *req)
     } else if (!begins && !shards_is_placed(worker->master->shards, NULL)) {
         http_reply_status(req, ST_CONFLICT,
                           "this shard must reach all other shards to find out which keys it has");
+    } else if (http_request_has(req, "trusted") || http_request_has(req, "unverified")) {
+        set_verified(worker, req);
     } else if (begins || ends) {
         begin_or_end(worker, req, begins);
     } else {

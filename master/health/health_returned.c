@@ -1,4 +1,4 @@
-/* Adds the findings about machines that have returned to the store, and still need the operator.
+/* Adds the findings about machines that have returned to the store, and are not settled yet.
  * None of them refuses a request. */
 #include "common/base/buf.h"
 #include "common/format/network/address.h"
@@ -8,42 +8,30 @@
 #include "master/health/health.h"
 #include "master/volumes/volumes_state.h"
 
-/* Returns whether the store uses the volume again, but has not searched it for old tombstones. */
-static bool awaits_verify(const struct volume *volume)
+/* Returns whether the store uses the volume again, but has not finished checking it
+ * (repair/audit/returned.h). */
+static bool awaits_check(const struct volume *volume)
 {
     const struct volume_facts *facts = &volume->facts;
     return facts->local.unverified && !facts->local.left_behind && !facts->removed &&
            volume_readable(volumes_state_of(volume, NULL));
 }
 
-/* Asks for `larder verify --repair`. That command refuses to run while any volume is unreadable, so
- * the advice skips those. Such a run protects the present objects, but does not end the request. */
 static void check_unverified(struct volumes *volumes, struct health *health)
 {
-    SCOPED_BUF skipped = BUF_INIT, advice = BUF_INIT;
     size_t count = 0;
-
     (void)pthread_rwlock_rdlock(&volumes->lock);
-    for (size_t i = 0; i < volumes->count; i++) {
-        const struct volume *volume = volumes->list[i];
-        count += awaits_verify(volume);
-        if (!volume->facts.removed && !volume_readable(volumes_state_of(volume, NULL)))
-            buf_addf(&skipped, "%s%s", skipped.len ? "," : " --without ", volume->name);
-    }
+    for (size_t i = 0; i < volumes->count; i++)
+        count += awaits_check(volumes->list[i]);
     (void)pthread_rwlock_unlock(&volumes->lock);
     if (!count)
         return;
 
-    bool fits = skipped.len < HEALTH_TEXT / 3;
-    buf_addf(&advice, "Run 'larder verify --repair%s'",
-             fits ? buf_text(&skipped) : " --without MACHINES_THAT_ARE_DOWN");
-    if (skipped.len)
-        buf_adds(&advice, ". This warning stays until you have also run it without that option, "
-                          "once those volumes are back, replaced or given up");
-    health_add(health, HEALTH_WARNING, buf_text(&advice),
-               "%zu volume%s returned after a takeover, and may record deletions that a later "
-               "rebuild of the index would apply to live objects",
-               count, count == 1 ? " has" : "s have");
+    health_add(health, HEALTH_WARNING,
+               "This ends automatically, if those volumes are writable, and their machines run "
+               "this release",
+               "%zu volume%s returned after a takeover, and %s being checked for abandoned changes",
+               count, count == 1 ? " has" : "s have", count == 1 ? "is" : "are");
 }
 
 static void check_set_aside(const struct roster_machine *machine, struct health *health)

@@ -108,6 +108,19 @@ static void resend_if_replaced(struct delivery *delivery, const struct volume_fa
     delivery->sending = delivery->stored = delivery->due_ms = 0;
 }
 
+/* Tells a recovery not to trust the volume's files from before the takeover. Until the store uses
+ * the volume again, its later files are not this store's either. */
+static void describe_unverified(struct buf *out, struct master *master,
+                                const struct volume_facts *facts)
+{
+    if (!facts->local.unverified)
+        return;
+
+    json_put_bool(out, "unverified", true);
+    if (!facts->local.left_behind)
+        json_put_uint(out, "trusted_since", index_owning_ms(master->index));
+}
+
 static struct delivery *delivery_at(struct member_list *list, size_t volume);
 
 void member_list_update(struct member_list *list)
@@ -136,6 +149,7 @@ void member_list_update(struct member_list *list)
         json_put_text(&now, "address", facts.address);
         zoning_describe(&now, &facts.zoning);
         disks_describe_given_up(&now, &facts);
+        describe_unverified(&now, list->worker->master, &facts);
         json_close_object(&now);
     }
 

@@ -9,6 +9,11 @@
  *   turns up later cannot bring the key back. It then returns 204 even if there is no such object.
  * - With `Larder-Tombstone: drop`, DELETE removes only the tombstone.
  *
+ * Two more headers undo the changes that a takeover has abandoned (volume/objects/set_aside.h):
+ *
+ * - With `Larder-Set-Aside: NUMBER`, DELETE moves the file instead of removing it.
+ * - With `Larder-Unlinked: 0`, UNLINK removes its mark.
+ *
  * A DELETE of a directory gets 409. Directories that become empty are removed only if the disk is
  * short of inodes (volume/disk/parents.h).
  */
@@ -17,8 +22,10 @@
 #include "common/base/text.h"
 #include "common/format/objects/key.h"
 #include "common/http/server/http_server.h"
+#include "common/protocol/features.h"
 #include "common/protocol/headers.h"
 #include "volume/objects/early_join.h"
+#include "volume/objects/set_aside.h"
 #include "volume/objects/tombstone.h"
 #include "volume/requests/flow.h"
 #include "volume/scrub/quarantine.h"
@@ -28,6 +35,7 @@ struct delete_request {
     struct flow flow;
     uint64_t generation; /* The generation and key of the tombstone. */
     struct key key;
+    uint64_t aside_number; /* The value of Larder-Set-Aside. */
 };
 
 static void delete_finish(void *arg)
@@ -99,9 +107,17 @@ static void delete_tombstone(void *arg)
     del->flow.result = tombstone_drop(&del->flow.op, &del->key);
 }
 
+static void delete_by_moving(void *arg)
+{
+    struct delete_request *del = arg;
+    del->flow.result =
+        tell_quarantine(&del->flow.op, set_aside_file(&del->flow.op, del->aside_number));
+}
+
 void delete_start(struct service *service, struct http_request *req, struct path *path)
 {
     const char *tombstone = http_request_header(req, HEADER_TOMBSTONE);
+    const char *aside = http_request_header(req, HEADER_SET_ASIDE);
     void (*run)(void *arg) = delete_object;
     enum status st = ST_OK;
     size_t prefix;
@@ -116,12 +132,16 @@ void delete_start(struct service *service, struct http_request *req, struct path
         run = delete_tombstone;
     else if (writes_tombstone)
         run = delete_with_tombstone;
+    else if (aside)
+        run = delete_by_moving;
 
     if (path->directory || path->file[0] == '\0')
         st = ST_CONFLICT; /* A request cannot remove a directory. */
     else if (tombstone && path_key(path, &del->key, &prefix))
         st = ST_BAD_REQUEST; /* The file name must encode a key. */
     else if (writes_tombstone && !decimal_parse(tombstone, &del->generation))
+        st = ST_BAD_REQUEST;
+    else if (aside && (tombstone || !decimal_parse(aside, &del->aside_number)))
         st = ST_BAD_REQUEST;
     else
         st = flow_admit(&del->flow, SUBVOLUME_DELETE, 0);
@@ -133,7 +153,7 @@ void delete_start(struct service *service, struct http_request *req, struct path
     if (!st)
         early_joins_note_delete(service->early_joins, path);
 
-    if (tombstone)
+    if (tombstone || aside)
         flow_run(&del->flow, st, run, delete_finish);
     else
         flow_run_together(&del->flow, st, run, delete_objects, delete_finish);
@@ -149,6 +169,12 @@ static void unlink_object(void *arg)
         (void)!quarantine_unlink(&del->flow.op);
 }
 
+static void undo_unlink(void *arg)
+{
+    struct delete_request *del = arg;
+    del->flow.result = set_aside_unlink(&del->flow.op);
+}
+
 void unlink_start(struct service *service, struct http_request *req, struct path *path)
 {
     struct delete_request *del = flow_new(sizeof *del, service, req, path);
@@ -157,5 +183,7 @@ void unlink_start(struct service *service, struct http_request *req, struct path
 
     atomic_fetch_add(&service->counters.unlinks, 1);
     enum status st = path->directory ? ST_NOT_FOUND : flow_admit(&del->flow, SUBVOLUME_DELETE, 0);
-    flow_run(&del->flow, st, unlink_object, delete_finish);
+    const char *mark = http_request_header(req, HEADER_UNLINKED);
+    bool undoes = mark && strcmp(mark, "0") == 0;
+    flow_run(&del->flow, st, undoes ? undo_unlink : unlink_object, delete_finish);
 }

@@ -47,6 +47,7 @@ enum {
     LISTING_MS = 60000,
     FILE_MS = 10000, /* The timeout of a HEAD or DELETE. */
     LISTERS_MAX = 16,
+    VISITOR_LISTERS = 4,       /* A visitor's listers all read from one volume. */
     BRANCH_LISTINGS = 1 + 256, /* The listings for a branch that has all its subdirectories. */
     /* No replica lies deeper. In minikeyvalue's naming (name.h), every second character of a key's
      * base64 can end a directory. */
@@ -94,6 +95,7 @@ struct orphans {
     bool may_remove; /* The result of may_be_orphan(). */
     struct unlisted unlisted;
     uint64_t asked; /* The files of the key's current version that were sent a HEAD. */
+    struct orphans_visitor visitor; /* Its `volume` is NULL in a search for orphans. */
     struct orphans_progress counts; /* Its `slice` is the one at which the scan started. */
     void (*ended)(void *arg);
     void *arg;
@@ -195,6 +197,11 @@ static void file_done(void *arg, const struct fanout_response *responses UNUSED,
 {
     struct orphans *orphans = arg;
     unlock_file(orphans);
+    orphans_continue(orphans);
+}
+
+void orphans_continue(struct orphans *orphans)
+{
     orphans->checking = false;
     check_listings(orphans);
 }
@@ -385,6 +392,8 @@ static bool visit_entry(struct lister *lister, const struct json *entry)
         !shards_is_here(orphans->worker->master->shards, &orphans->file.key))
         return false;
     orphans->counts.files++;
+    if (orphans->visitor.volume)
+        return orphans->visitor.file(orphans->arg, &orphans->file.key, &orphans->found, entry);
     return check_file(orphans, entry);
 }
 
@@ -414,7 +423,8 @@ static void check_listings(struct orphans *orphans)
 }
 
 /* Returns false if the current directory is on a WebDAV volume, which need not support listings, or
- * on a disk that is known to be offline. */
+ * on a disk that is known to be offline. A visitor can do without a disk only if that was given
+ * up. */
 static bool should_be_listable(const struct lister *lister)
 {
     struct volumes *volumes = lister->orphans->worker->master->volumes;
@@ -422,8 +432,23 @@ static bool should_be_listable(const struct lister *lister)
     char location[sizeof lister->orphans->found.location];
     (void)snprintf(location, sizeof location, "%s%.*s", lister->branch.volume,
                    (int)disk_length(path), path);
+    if (lister->orphans->visitor.volume)
+        return !volumes_is_removed(volumes, location);
     return volumes_kind(volumes, location) == VOLUME_LARDER &&
            volume_readable(volumes_state(volumes, location));
+}
+
+/* Passes a disk to the visitor, if there is one. Before the branches are known, only the top
+ * directories of disks are listed. */
+static void report_disk(const struct lister *lister)
+{
+    struct orphans *orphans = lister->orphans;
+    if (!orphans->visitor.volume || orphans->has_branches || !lister->listing)
+        return;
+
+    char disk[sizeof lister->branch.disk];
+    (void)snprintf(disk, sizeof disk, "%.*s", (int)lister->path.len - 1, buf_text(&lister->path));
+    orphans->visitor.disk(orphans->arg, disk);
 }
 
 /* Parses a listing, and has its entries checked. A directory that could not be listed counts as
@@ -441,6 +466,7 @@ static void listing_arrived(void *arg, struct http_call *call, enum status st)
         log_skipped(lister, status ? "the volume could not list it; see the volume's log"
                                    : "its listing did not arrive, or is too long");
 
+    report_disk(lister);
     lister->next = 0;
     lister->state = LISTER_LISTED;
     check_listings(lister->orphans);
@@ -518,12 +544,16 @@ static void begin_branch(struct lister *lister)
         lister->branch = orphans->branches[orphans->next_branch++];
         buf_addf(&lister->path, "%s/%02x/", lister->branch.disk, lister->branch.slice);
     } else {
-        lister->branch.volume = volumes_name(volumes, orphans->volume++);
+        const char *only = orphans->visitor.volume;
+        lister->branch.volume = only ? only : volumes_name(volumes, orphans->volume);
+        orphans->volume++;
         buf_adds(&lister->path, "/");
     }
 
     if (volume_erasable(volumes_state(volumes, lister->branch.volume)))
         list_directory(lister);
+    else if (orphans->visitor.volume)
+        orphans->counts.skipped++;
 }
 
 /* --- the scan --- */
@@ -536,9 +566,11 @@ static bool is_free(const struct lister *lister)
 
 static bool has_more_branches(const struct orphans *orphans)
 {
-    return orphans->has_branches
-               ? orphans->next_branch < orphans->branch_count
-               : orphans->volume < volumes_count(orphans->worker->master->volumes);
+    if (orphans->has_branches)
+        return orphans->next_branch < orphans->branch_count;
+    if (orphans->visitor.volume)
+        return !orphans->volume;
+    return orphans->volume < volumes_count(orphans->worker->master->volumes);
 }
 
 /* Orders branches by slice, disk and volume, so that branches that follow each other are on
@@ -560,6 +592,8 @@ static void sort_branches(struct orphans *orphans)
 
     qsort(orphans->branches, orphans->branch_count, sizeof *orphans->branches, compare_branches);
     orphans->lister_count = orphans->volume < LISTERS_MAX ? orphans->volume : LISTERS_MAX;
+    if (orphans->visitor.volume)
+        orphans->lister_count = VISITOR_LISTERS;
     orphans->counts.listings = orphans->branch_count * BRANCH_LISTINGS * ORPHANS_SLICES /
                                (ORPHANS_SLICES - orphans->counts.slice);
 }
@@ -641,6 +675,18 @@ struct orphans *orphans_start(struct worker *worker, uint64_t slice, void (*ende
     orphans->counts.slice = slice;
     orphans->ended = ended;
     orphans->arg = arg;
+    return orphans;
+}
+
+struct orphans *orphans_visit(struct worker *worker, const struct orphans_visitor *visitor,
+                              void (*ended)(void *arg), void *arg)
+{
+    struct orphans *orphans = orphans_start(worker, 0, ended, arg);
+    if (!orphans)
+        return NULL;
+
+    orphans->visitor = *visitor;
+    orphans_allow(orphans, UINT64_MAX);
     return orphans;
 }
 

@@ -19,7 +19,10 @@
 
 #include "common/base/attr.h"
 
+struct json;
+struct key;
 struct orphans;
+struct replica_file;
 struct worker;
 
 enum { ORPHANS_SLICES = 256 };
@@ -37,6 +40,24 @@ struct orphans_progress {
  * once, and the scan is freed afterwards. Returns NULL if out of memory. */
 struct orphans *orphans_start(struct worker *worker, uint64_t slice, void (*ended)(void *arg),
                               void *arg) MUST_CHECK;
+
+/* Takes the place of the search for orphans. Both functions get the scan's `arg`. */
+struct orphans_visitor {
+    const char *volume; /* The only volume to scan. The name must outlive the scan. */
+    /* Receives each disk as "/svXX", and the volume's top directory as "". */
+    void (*disk)(void *arg, const char *disk);
+    /* Receives each file of this shard, with its entry in the listing. If it returns true, the scan
+     * waits for orphans_continue(), which this function must not call itself. */
+    bool (*file)(void *arg, const struct key *key, const struct replica_file *file,
+                 const struct json *entry);
+};
+
+/* Like orphans_start(), but scans one volume at full speed, and deletes nothing. A directory counts
+ * as skipped even if its disk is known to be offline. */
+struct orphans *orphans_visit(struct worker *worker, const struct orphans_visitor *visitor,
+                              void (*ended)(void *arg), void *arg) MUST_CHECK;
+void orphans_continue(struct orphans *orphans);
+
 /* Lets the scan list this many more directories, in place of what remains from earlier calls. */
 void orphans_allow(struct orphans *orphans, uint64_t listings);
 /* Reports the progress since orphans_start(). It may also be called from `ended`. */

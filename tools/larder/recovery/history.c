@@ -338,6 +338,15 @@ static void name_hidden(const struct key *home)
         buf_text(&name));
 }
 
+static void name_abandoned(const struct key *home)
+{
+    SCOPED_BUF name = BUF_INIT;
+    history_full_name(&name, home);
+    output_error("%s: left out, because only disks that missed a takeover have it; see "
+                 "larder-recovery(7), 'A machine returns'",
+                 buf_text(&name));
+}
+
 /* Prints why a coded object cannot be read, and how to recover it. Once clients have written, a
  * second copy of the disks would undo their changes. */
 static void name_unreadable(const struct key *home, bool lacks_manifest)
@@ -378,6 +387,8 @@ enum status history_add(struct recovery_history *history, struct scan_group *gro
 
     if (!st && resolution->may_hide_newer)
         name_hidden(&group->key);
+    if (!st && resolution->may_be_abandoned)
+        name_abandoned(&group->key);
     if (!st && resolution->lacks_fragments) {
         history->unreadable_count++;
         if (history->unreadable_count <= UNREADABLE_SHOWN)

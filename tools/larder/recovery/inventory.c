@@ -310,6 +310,13 @@ void inventory_set_zoning(struct inventory *inventory, const char *name, const c
         zoning_read(&volume->zoning, object);
 }
 
+void inventory_set_unverified(struct inventory *inventory, const char *name, uint64_t until_ms)
+{
+    struct inventory_volume *volume = find_volume(inventory, name, "");
+    if (volume)
+        volume->unverified_ms = until_ms;
+}
+
 /* --- The master's list of volumes --- */
 
 /* Copies the details that probing may change from the volume's entry in the master's list. */

@@ -51,6 +51,9 @@ struct inventory_volume {
     const struct listed_volume *listed;
     /* Whether a disk was replaced, and the records do not show yet which replicas it lacks. */
     bool unswept;
+    /* If this is not 0, the member list calls the volume unverified (unverified.h), and the files
+     * that it has created before this Unix time are doubtful. */
+    uint64_t unverified_ms;
 };
 
 /* Returns whether the master lists the volume as down, and has never learned its identity. */
@@ -82,6 +85,9 @@ enum status inventory_add_known(struct inventory *inventory, const char *name,
  * from the JSON object that describes it in an index or a member list. */
 void inventory_set_zoning(struct inventory *inventory, const char *name, const char *address,
                           const struct json *object);
+
+/* Sets `unverified_ms` for the volume that has this name, if the inventory lists it. */
+void inventory_set_unverified(struct inventory *inventory, const char *name, uint64_t until_ms);
 
 /* Records that the store has given up a volume or a disk. */
 enum status inventory_add_given_up(struct inventory *inventory, const char *location) MUST_CHECK;

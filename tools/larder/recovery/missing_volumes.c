@@ -265,6 +265,25 @@ enum status members_require(struct inventory *inventory, struct buf *given_up)
     return st;
 }
 
+enum status members_find_unverified(struct inventory *inventory)
+{
+    struct lists lists;
+    enum status st = lists_read(&lists, inventory, NULL);
+    const struct json *members = json_member(lists.newest, "volumes");
+    for (size_t i = 0; i < json_count(members) && !st; i++) {
+        const struct json *member = json_item(members, i);
+        const struct inventory_volume *volume = find_member(&lists, member);
+        if (!volume || !json_bool(json_member(member, "unverified"), false))
+            continue;
+
+        int64_t since_ms = json_int(json_member(member, "trusted_since"), 0);
+        inventory_set_unverified(inventory, volume->name,
+                                 since_ms > 0 ? (uint64_t)since_ms : UINT64_MAX);
+    }
+    lists_free(&lists);
+    return st;
+}
+
 enum status members_find_given_up(struct inventory *inventory)
 {
     struct lists lists;

@@ -32,6 +32,10 @@ enum status members_update_disks(struct client *client,
  * Appends the names of the volumes that stay given up to `given_up`, each followed by a NUL. */
 enum status members_require(struct inventory *inventory, struct buf *given_up) MUST_CHECK;
 
+/* Tells the inventory which volumes have missed a takeover, and have not been checked since
+ * (unverified.h). */
+enum status members_find_unverified(struct inventory *inventory) MUST_CHECK;
+
 /* Tells an inventory from a master which other volumes the store has given up. Records may also
  * name volumes that have just joined, or that the master has never been told of. */
 enum status members_find_given_up(struct inventory *inventory) MUST_CHECK;

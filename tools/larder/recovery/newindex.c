@@ -599,6 +599,8 @@ enum status newindex_add_volume(struct newindex *index, const struct inventory *
         json_put_text(&value, "address", address);
     zoning_describe(&value, &volume->zoning);
     inventory_describe_given_up(inventory, name, &value);
+    if (volume->unverified_ms)
+        json_put_bool(&value, "unverified", true);
     json_close_object(&value);
 
     return put(index, INDEX_VOLUME, name, strlen(name), &value);

@@ -19,6 +19,7 @@
 #include "common/format/objects/stored_headers.h"
 #include "common/format/placement/placement.h"
 #include "common/http/client/http_fetch.h"
+#include "common/protocol/features.h"
 #include "tools/larder/api/info.h"
 #include "tools/larder/recovery/examine.h"
 #include "tools/larder/recovery/inventory.h"
@@ -383,10 +384,13 @@ static bool is_in_state_directory(const FTSENT *entry)
     return entry->fts_level > 1 && !strcmp(entry->fts_parent->fts_name, ".larder");
 }
 
-/* Handles one entry of the tree. Of ".larder", only the quarantine is entered. */
+/* Handles one entry of the tree. Of ".larder", only the quarantine and the files that were set
+ * aside are entered. */
 static enum status visit(struct comparison *comparison, FTS *tree, FTSENT *entry)
 {
-    if (is_in_state_directory(entry) && strcmp(entry->fts_name, "quarantine") != 0) {
+    bool has_objects =
+        !strcmp(entry->fts_name, "quarantine") || !strcmp(entry->fts_name, SET_ASIDE_DIRECTORY);
+    if (is_in_state_directory(entry) && !has_objects) {
         (void)fts_set(tree, entry, FTS_SKIP);
         return ST_OK;
     }

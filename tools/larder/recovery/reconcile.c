@@ -22,6 +22,7 @@
 #include "common/base/loop.h"
 #include "common/base/thread.h"
 #include "common/format/json_key.h"
+#include "common/format/network/url.h"
 #include "common/format/objects/guard_keys.h"
 #include "common/format/objects/key.h"
 #include "common/format/objects/record.h"
@@ -30,6 +31,7 @@
 #include "common/protocol/headers.h"
 #include "common/protocol/reports/store_status.h"
 #include "common/protocol/routes.h"
+#include "common/protocol/volume_list.h"
 #include "tools/larder/api/client.h"
 #include "tools/larder/api/volume.h"
 #include "tools/larder/recovery/history.h"
@@ -567,7 +569,7 @@ static enum status visit(void *arg, struct version_records records, struct scan_
     if (!st && resolution.presumed_deleted)
         name_dropped(reconciler, &group->key);
 
-    reconciler->hidden += resolution.may_hide_newer;
+    reconciler->hidden += resolution.may_hide_newer || resolution.may_be_abandoned;
     reconciler->corrupt += resolution.corrupt;
     reconciler->unreadable += resolution.lacks_fragments;
     reconciler->unproven += resolution.unproven;
@@ -668,6 +670,33 @@ static enum status make_resolver(struct reconciler *reconciler)
     return reconciler->history.resolver ? ST_OK : ST_NO_MEMORY;
 }
 
+/* Tells the master which volumes it must still check (unverified.h), and which have missed a
+ * takeover but are now part of the index with all their files. A master up to 1.7.0 responds
+ * with 400. */
+static enum status report_unverified(const struct reconciler *reconciler)
+{
+    const struct inventory *inventory = reconciler->options.inventory;
+    enum status st = ST_OK;
+    size_t count;
+    (void)inventory_volumes(inventory, &count);
+
+    for (size_t i = 0; i < count && !st; i++) {
+        const struct inventory_volume *volume = inventory_volume(inventory, i);
+        bool was_trusted =
+            volume->listed->unverified && !inventory_excludes(inventory, volume->name);
+        if (!volume->unverified_ms && !was_trusted)
+            continue;
+
+        SCOPED_BUF path = BUF_INIT;
+        buf_adds(&path, ROUTE_RECONCILE);
+        url_put_text(&path, volume->unverified_ms ? "unverified" : "trusted", volume->name);
+        st = buf_ok(&path) ? client_post(reconciler->client, buf_text(&path), NULL) : ST_NO_MEMORY;
+        if (st || client_status(reconciler->client) != 400)
+            st = response_expect(reconciler->client, st, 204, "record which volumes need a check");
+    }
+    return st;
+}
+
 /* Reconciles one index, and lets its master accept writes again. */
 static enum status repair(struct reconciler *reconciler, const struct target *target,
                           struct scan *scan)
@@ -692,6 +721,8 @@ static enum status repair(struct reconciler *reconciler, const struct target *ta
 
     if (!st) /* A disk that was given up may have been mounted in the meantime. */
         st = members_update_disks(reconciler->client, reconciler->options.inventory);
+    if (!st)
+        st = report_unverified(reconciler);
     if (!st)
         st = post(reconciler->client, ROUTE_RECONCILE "?end", NULL, "enable writes");
     if (!st && target->shard)

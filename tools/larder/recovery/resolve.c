@@ -35,12 +35,14 @@
 #include "tools/larder/recovery/inventory.h"
 #include "tools/larder/recovery/resolve_forms.h"
 #include "tools/larder/recovery/scan.h"
+#include "tools/larder/recovery/unverified.h"
 
 struct resolver {
     struct resolve_options options;
     const char *const *volumes;
     uint64_t *weights;
     size_t volume_count;
+    bool trusted_have_all; /* The result of unverified_trusted_have_all(). */
     /* The remaining members describe the current key. */
     struct location *ranked; /* The key's location on each volume, in placement order. */
     size_t *ranks;           /* Each volume's position in `ranked`. */
@@ -92,6 +94,7 @@ struct resolver *resolver_new(const struct resolve_options *options)
 
     resolver->options = *options;
     resolver->volumes = inventory_volumes(options->inventory, &resolver->volume_count);
+    resolver->trusted_have_all = unverified_trusted_have_all(options->inventory, options->replicas);
     resolver->ranked = calloc(resolver->volume_count + 1, sizeof *resolver->ranked);
     resolver->ranks = calloc(resolver->volume_count + 1, sizeof *resolver->ranks);
     resolver->weights = calloc(resolver->volume_count + 1, sizeof *resolver->weights);
@@ -1147,6 +1150,8 @@ enum status resolve(struct resolver *resolver, struct scan_group *group, const s
     record_init(record);
     resolver->known = known;
     resolver->group = group;
+    resolution->may_be_abandoned =
+        unverified_filter(resolver->options.inventory, resolver->trusted_have_all, known, group);
 
     enum status st = rank_volumes(resolver, &group->key);
     if (!st)

@@ -22,7 +22,8 @@
  * 6. The record keeps the tombstone and the locations that hold it. The master's janitor removes
  *    the tombstone later.
  *
- * resolve_forms.h has the rules for a version with fragments.
+ * resolve_forms.h has the rules for a version with fragments, and unverified.h those for a volume
+ * that has missed a takeover.
  *
  * In a bucket with versioning, these rules apply to each version separately, under its home key
  * (history.h). A delete marker is intact if it is empty.
@@ -135,6 +136,8 @@ struct resolution {
     bool was_lost; /* Whether the version is kept because it had no replica in that index either. */
     /* Whether a file that may be the key's latest object is spared, or stays unlinked. */
     bool may_hide_newer;
+    /* Whether the files of an unverified volume were left out, although they may be the object. */
+    bool may_be_abandoned;
 };
 
 /* Creates a resolver for use by one thread. Returns NULL if memory runs out. */

@@ -33,34 +33,6 @@
 
 /* --- Consent --- */
 
-/* Returns whether a running master knows of a volume that has returned after a takeover, and has
- * not been searched for old tombstones. */
-static bool has_unverified_volume(const struct job *job)
-{
-    const struct volume_list *volumes = &job->store.volumes;
-    for (size_t i = 0; i < volumes->count && !job->store.status.restored; i++)
-        if (volumes->items[i].unverified && volume_readable(volumes->items[i].now.state))
-            return true;
-    return false;
-}
-
-/* Only the old index knows of such volumes, so any store of several machines may have some if its
- * master cannot tell. */
-static void warn_of_returned_volumes(const struct job *job)
-{
-    const struct roster *roster = job->survey.members->roster;
-    bool is_unknown = !job->store.volumes.count || !job->store.status.ready;
-    if (has_unverified_volume(job))
-        output_error("warning: volumes have returned after a takeover, and may record deletions "
-                     "that the new index would apply to live objects. If the present index still "
-                     "works, run 'larder verify --repair' first. Otherwise, see "
-                     "larder-recovery(7), 'What a rebuild cannot recover'");
-    else if (is_unknown && roster && roster->count > 1)
-        output_error("warning: if a machine has returned after a takeover, and 'larder verify "
-                     "--repair' has not run since, the new index may delete live objects. In that "
-                     "case, first see larder-recovery(7), 'What a rebuild cannot recover'");
-}
-
 static void announce(const struct job *job, const struct index_plan *plan)
 {
     const struct store_status *status = &job->store.status;
@@ -82,8 +54,6 @@ static void announce(const struct job *job, const struct index_plan *plan)
 
     if (plan->takes_over)
         say("This machine will run the only master, until the others have rejoined it.\n");
-    if (plan->source != FROM_MACHINE)
-        warn_of_returned_volumes(job);
 }
 
 static bool confirm(struct job *job, const struct index_plan *plan)

@@ -327,7 +327,7 @@ static void count_problems(struct rebuild *rebuild, const struct key *key,
     rebuild->lost += resolution->none_intact;
     rebuild->quarantined += resolution->quarantined;
     rebuild->lacks_objects |= resolution->quarantined && key_is_client_object(key);
-    rebuild->lacks_objects |= resolution->may_hide_newer;
+    rebuild->lacks_objects |= resolution->may_hide_newer || resolution->may_be_abandoned;
 
     const char *note = NULL;
     if (resolution->is_remembered)
@@ -574,6 +574,8 @@ static int rebuild_all(void *arg, char *const *none UNUSED, int count)
 
     interrupt_watch();
     enum status st = rebuild->join ? rebuild_join(rebuild) : rebuild_begin(rebuild);
+    if (!st)
+        st = members_find_unverified(rebuild->inventory);
     if (!st)
         st = write_volumes(rebuild);
     if (!st && gets_keys(rebuild))

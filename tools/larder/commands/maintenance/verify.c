@@ -34,7 +34,6 @@
 #include "common/base/buf.h"
 #include "common/base/json_writer.h"
 #include "common/base/options/options.h"
-#include "common/format/network/url.h"
 #include "common/format/objects/key.h"
 #include "common/format/objects/version.h"
 #include "common/protocol/reports/store_status.h"
@@ -782,6 +781,8 @@ static enum status verify_begin(struct verify *verify)
         st = inventory_confirm(verify->inventory, verify->client);
     else if (!st)
         st = members_find_given_up(verify->inventory);
+    if (!st && restored)
+        st = members_find_unverified(verify->inventory);
     if (st && restored && verify->client)
         warn_of_snapshots(verify->client);
     if (st)
@@ -833,30 +834,6 @@ static bool take_old_disks(struct verify *verify, char *const *dirs, int count)
     return true;
 }
 
-/* Tells the master which volumes need no further check after a takeover, because this run has dealt
- * with their tombstones. The status asks for another run if that fails. */
-static void report_verified(const struct verify *verify)
-{
-    /* A run with --without keeps each tombstone that may cover a skipped file. Only a
-     * reconciliation puts those into the index, so that later writes get a higher generation. */
-    if (inventory_has_exclusions(verify->inventory) && !verify->reconciler)
-        return;
-
-    size_t count;
-    const struct location *locations = inventory_locations(verify->inventory, &count);
-    for (size_t i = 0; i < count; i++) {
-        const struct inventory_volume *volume =
-            inventory_find(verify->inventory, locations[i].name);
-        if (!volume || !volume->listed->unverified || strcmp(volume->name, locations[i].name) != 0)
-            continue;
-
-        SCOPED_BUF path = BUF_INIT;
-        buf_adds(&path, ROUTE_RECONCILE);
-        url_put_text(&path, "verified", volume->name);
-        (void)!client_post(verify->client, buf_text(&path), NULL);
-    }
-}
-
 /* Compares the index with the volumes, and returns the exit status. */
 static int verify_store(struct verify *verify)
 {
@@ -892,8 +869,6 @@ static int verify_store(struct verify *verify)
     else if (verify->has_results)
         finish_text(verify, complete && readable);
     finish_reports(verify);
-    if (verify->repair && complete && readable && !verify->by_problem[PROBLEM_TOMBSTONE])
-        report_verified(verify);
     healthy = healthy && !verify->problems && readable;
 
     scan_discard(verify->scan);
