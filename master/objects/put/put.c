@@ -7,10 +7,10 @@
  *    so that they are removed if the PUT never completes.
  * 3. put_body.c streams the bytes to the volumes, until every volume has responded or has been
  *    dropped. While the source pauses, put_yield.c may unlock the key.
- * 4. If the key was unlinked, put_hidden.c replaces the hidden object.
- * 5. put_publish.c commits the new record, which makes the object visible. If only one machine
+ * 4. put_publish.c commits the new record, which makes the object visible. If only one machine
  *    has stored the object, it first waits until the others have been warned
- * (one_machine_uploads.h).
+ *    (one_machine_uploads.h).
+ * 5. If the key was unlinked, put_hidden.c moves the object to generation 0.
  * 6. If the write had to start over, put_abandoned.c deletes the files of its earlier version ID.
  * 7. put_end() reports the result.
  *

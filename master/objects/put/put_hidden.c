@@ -1,28 +1,23 @@
 /*
- * Lets a PUT replace a hidden object.
+ * Gives generation 0 to an object that has replaced a hidden object.
  *
  * A hidden object is the object of an unlinked key. An object that replaces it should get
  * generation 0, because that is the only generation that minikeyvalue can read. However, the hidden
  * object may occupy the file names of generation 0. The new object is therefore first staged under
- * a later generation. The hidden object stays until the staged one is verified and durable. Then:
+ * a later generation, and published like any other, so that a failed PUT leaves the hidden object
+ * intact. With the key still locked, these steps follow:
  *
- * 1. put_staged() drops the hidden object from the index.
- * 2. put_hidden_dropped() removes its files.
- * 3. put_hidden_purged() commits an intent for generation 0.
- * 4. put_copy_staged() copies the staged object to generation 0.
- * 5. put_remove_staged() removes the staged files, after the final commit.
+ * 1. put_staged() removes the hidden object's files.
+ * 2. put_hidden_purged() commits an intent for generation 0.
+ * 3. put_copy_staged() copies the staged object to generation 0.
+ * 4. put_switch_to_copy() commits the copy in place of the staged files.
+ * 5. put_switched() removes the staged files.
  *
- * If one of steps 2 to 4 fails, put_keep_staged() makes the staged generation live instead, and the
- * PUT ends there. That also happens if the copy has fewer replicas than the staged object.
+ * If one of steps 1 to 3 fails, the object keeps its staged generation, and the PUT still succeeds.
+ * That also happens if the copy has fewer replicas than the staged object.
  *
- * The staged generation must never be made live first and then replaced by generation 0. A backup
- * of the index could be taken between those two commits. After restoring that backup, the master
- * would treat the files of generation 0 as an older version, and remove them.
- *
- * From step 1 until the final commit, the index lists the files of both objects as garbage. After a
- * crash or a change of leader in that interval, the PUT has failed and the janitor removes both.
- * The hidden object gets no tombstone, because that would cover generation 0 too. If the index is
- * rebuilt before the janitor has removed the files, either object may therefore come back.
+ * A backup of the index that is made before step 4 has a later generation than the files. To a
+ * reconciliation, that looks like a key that was deleted and written again.
  */
 #include <stdio.h>
 #include <stdlib.h>
@@ -35,6 +30,17 @@
 #include "master/objects/versions/sidecar.h"
 #include "master/replicas/purge.h"
 
+/* The object is stored even if this commit fails. The janitor then repeats the purge. */
+static void put_purge_recorded(void *arg, enum status st UNUSED)
+{
+    put_succeeded(arg);
+}
+
+static void put_record_purge(void *arg)
+{
+    edit_commit(&((struct put *)arg)->edit, true, put_purge_recorded);
+}
+
 void put_keep_staged(struct put *put)
 {
     put_move(put, PUT_KEEPING_STAGED);
@@ -42,10 +48,41 @@ void put_keep_staged(struct put *put)
     put->reader = NULL;
     replicate_free(put->rep);
     put->rep = NULL;
+    put_record_purge(put);
+}
 
-    put->generation = put->staged->rec.generation;
-    put->naming = put->staged->rec.naming;
-    put_publish(put);
+/* After a failed commit, the index may have either generation, so the files of both must stay. */
+static void put_switched(void *arg, enum status st)
+{
+    struct put *put = arg;
+    struct edit *edit = &put->edit;
+    if (!st)
+        st = purge_start(edit->worker, edit->op.request_id, &edit->key, &edit->rec, false,
+                         put_record_purge, put);
+    if (st)
+        put_succeeded(put);
+}
+
+/* Clients see the same object afterwards, so the commit has no event. */
+void put_switch_to_copy(struct put *put)
+{
+    struct edit *edit = &put->edit;
+    struct index *index = edit->worker->master->index;
+    SCOPED_BUF text = BUF_INIT;
+    struct meta meta;
+
+    enum status st = index_get_meta(index, &edit->key, &edit->rec, &text, &meta);
+    if (!st)
+        st = put_update_record(put);
+    if (st) {
+        put_succeeded(put);
+        return;
+    }
+
+    index_change_begin(&edit->change, edit->worker->loop, put_switched, put);
+    index_change_record(&edit->change, &edit->key, &edit->rec);
+    index_change_meta(&edit->change, &edit->key, &edit->rec, &meta);
+    index_commit(index, &edit->change);
 }
 
 static size_t staged_data(void *arg, const char *data, size_t len)
@@ -85,15 +122,21 @@ static void put_copy_staged(void *arg, enum status st)
         put->reader->read(put->reader, &sink, put);
 }
 
-/* Commits the intent for generation 0, if only the staged files remain as garbage. Generation 0
- * cannot be used if any files of the hidden object are left. Leftover files of generation 0 may
- * have the names that the new files need. Leftover files of a higher generation would look like the
- * newer object to a rebuild of the index. */
+static bool has_other_generation(const struct record *rec)
+{
+    for (size_t i = 0; i < rec->garbage.count; i++)
+        if (rec->garbage.list[i].generation != rec->generation)
+            return true;
+    return false;
+}
+
+/* Commits the intent for generation 0, unless any files of the hidden object are left. Leftover
+ * files of generation 0 may have the names that the new files need. Leftover files of a higher
+ * generation would look like the newer object to a rebuild of the index. */
 static void put_hidden_purged(void *arg)
 {
     struct put *put = arg;
-    size_t staged = put_set_due(put, 0);
-    if (put->edit.rec.garbage.count > staged) {
+    if (has_other_generation(&put->edit.rec)) {
         put_keep_staged(put);
         return;
     }
@@ -105,25 +148,10 @@ static void put_hidden_purged(void *arg)
         edit_commit(&put->edit, false, put_copy_staged);
 }
 
-static void put_hidden_dropped(void *arg, enum status st)
-{
-    struct put *put = arg;
-    struct edit *edit = &put->edit;
-    (void)put_set_due(put, UINT64_MAX); /* The purge must spare the staged files. */
-    if (!st)
-        st = purge_start(edit->worker, edit->op.request_id, &edit->key, &edit->rec, false,
-                         put_hidden_purged, put);
-    if (st) {
-        (void)put_set_due(put, 0);
-        put_keep_staged(put);
-    }
-}
-
 /* Describes the staged object in `put->staged`, so that a reader can fetch it. It also turns the
  * operation into an ordinary upload of those bytes. */
 static enum status describe_staged(struct put *put)
 {
-    enum status st = ST_OK;
     if (put->op.parts)
         put->received = (uint64_t)put->length;
     put->length = (int64_t)put->received;
@@ -141,22 +169,15 @@ static enum status describe_staged(struct put *put)
     rec->generation = put->generation;
     rec->naming = put->naming;
     memcpy(rec->md5, put->op.md5, sizeof rec->md5);
-
-    for (size_t i = 0; i < put->candidate_count && !st; i++) {
-        put->staged_ends[i] = put_result_of(put, i);
-        if (put->staged_ends[i] == REPLICA_STORED)
-            st = record_add_file(rec, replica_at(put->candidates[i]));
-        else if (put->staged_ends[i] == REPLICA_UNUSED)
-            record_drop_garbage(&put->edit.rec, put->generation, replica_at(put->candidates[i]));
-    }
-    return st;
+    return record_copy_files(rec, &put->edit.rec);
 }
 
 /*
- * Returns whether the PUT replaces a hidden object and can use generation 0. There are five cases
+ * Returns whether the PUT replaces a hidden object and can use generation 0. There are six cases
  * in which it cannot:
  *
- * - The PUT copies the hidden object to bring it back, so a crash must not lose both.
+ * - The PUT copies the hidden object to bring it back.
+ * - The tags need a sidecar, whose key depends on the generation.
  * - The bucket has versioning.
  * - An object of generation 0 has left a sidecar.
  * - The key has a tombstone. A tombstone marks all generations up to its own as deleted, which
@@ -167,7 +188,7 @@ static enum status describe_staged(struct put *put)
 bool put_should_stage(const struct put *put)
 {
     const struct record *rec = &put->edit.rec;
-    if (rec->state != KEY_UNLINKED || rec->has_tombstone || put_is_versioned(put) ||
+    if (rec->state != KEY_UNLINKED || rec->has_tombstone || put_is_versioned(put) || put->large_tags ||
         (put->op.original && put->op.original->unlinked) ||
         sidecar_occupies_generation_0(put->edit.worker->master, &put->edit.key))
         return false;
@@ -183,38 +204,14 @@ bool put_should_stage(const struct put *put)
 
 void put_staged(struct put *put)
 {
-    struct record *rec = &put->edit.rec;
-    put_move(put, PUT_STAGED);
+    struct edit *edit = &put->edit;
     enum status st = describe_staged(put);
-    if (!st)
-        st = record_mark_deleted(rec);
-    if (st) {
-        put_end(put, st);
-        return;
-    }
-
-    rec->has_tombstone = false; /* A tombstone would cover the new object too. */
     replicate_free(put->rep);
     put->rep = NULL;
-    edit_commit(&put->edit, false, put_hidden_dropped);
-}
 
-/* The object is stored even if this commit fails. The janitor then removes the staged files. */
-static void put_staged_forgotten(void *arg, enum status st UNUSED)
-{
-    put_succeeded(arg);
-}
-
-static void put_staged_purged(void *arg)
-{
-    edit_commit(&((struct put *)arg)->edit, true, put_staged_forgotten);
-}
-
-void put_remove_staged(struct put *put)
-{
-    struct edit *edit = &put->edit;
-    enum status st = purge_start(edit->worker, edit->op.request_id, &edit->key, &edit->rec, false,
-                                 put_staged_purged, put);
+    if (!st)
+        st = purge_start(edit->worker, edit->op.request_id, &edit->key, &edit->rec, false,
+                         put_hidden_purged, put);
     if (st)
-        put_succeeded(put);
+        put_keep_staged(put);
 }

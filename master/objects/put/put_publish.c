@@ -24,7 +24,8 @@ enum { ONE_MACHINE_POLL_MS = 500 };
 static void put_committed(void *arg, enum status st);
 
 /* Turns the replicas of the previous version into garbage. They are kept for the grace period,
- * because clients may already have been redirected to them. */
+ * because clients may already have been redirected to them. A staged PUT removes them at once
+ * (put_hidden.c). */
 static enum status retire_old_version(struct put *put)
 {
     struct record *rec = &put->edit.rec;
@@ -33,15 +34,11 @@ static enum status retire_old_version(struct put *put)
         return ST_OK;
 
     uint64_t due = loop_wall_ms() + put->edit.worker->master->config->grace_ms;
+    if (put->state == PUT_STAGED || put->state == PUT_COPYING_STAGED)
+        due = 0;
     for (size_t i = 0; i < rec->location_count && !st; i++)
         st = record_add_late_garbage(rec, rec->generation, rec->naming, record_file(rec, i), due);
     return st;
-}
-
-static enum replica_end final_result(const struct put *put, size_t candidate)
-{
-    return put->state == PUT_KEEPING_STAGED ? put->staged_ends[candidate]
-                                            : put_result_of(put, candidate);
 }
 
 /* Lists the locations that have stored the new version, and returns their number. */
@@ -49,7 +46,7 @@ static size_t list_stored(const struct put *put, const char *stored[SPREAD_MAX])
 {
     size_t count = 0;
     for (size_t i = 0; i < put->candidate_count; i++)
-        if (final_result(put, i) == REPLICA_STORED)
+        if (put_result_of(put, i) == REPLICA_STORED)
             stored[count++] = put->candidates[i];
     return count;
 }
@@ -62,14 +59,13 @@ static size_t list_stored(const struct put *put, const char *stored[SPREAD_MAX])
  * for that volume's keys may already have passed it. The same applies if the replicas could be
  * spread over the zones more evenly by now.
  */
-static enum status update_record(struct put *put)
+enum status put_update_record(struct put *put)
 {
     const struct master *master = put->edit.worker->master;
     struct record *rec = &put->edit.rec;
     const char *stored[SPREAD_MAX];
     size_t count = list_stored(put, stored);
     size_t kept = 0;
-    bool keeps_staged = put->state == PUT_KEEPING_STAGED;
 
     enum status st;
     if (put_is_versioned(put))
@@ -87,7 +83,7 @@ static enum status update_record(struct put *put)
     /* A candidate that failed stays listed as garbage, because it may have a file or may still
      * create one. */
     for (size_t i = 0; i < put->candidate_count; i++)
-        if (final_result(put, i) != REPLICA_FAILED)
+        if (put_result_of(put, i) != REPLICA_FAILED)
             record_drop_garbage(rec, put->generation, replica_at(put->candidates[i]));
 
     st = record_set_replicas(rec, stored, count);
@@ -100,7 +96,7 @@ static enum status update_record(struct put *put)
     rec->suspect = false;
     rec->since = rec->under_replicated ? loop_wall_ms() : 0;
 
-    const char *md5 = keeps_staged ? put->staged->rec.md5 : replicate_md5(put->rep);
+    const char *md5 = replicate_md5(put->rep);
     (void)snprintf(rec->md5, sizeof rec->md5, "%s", put->op.skip_md5 ? "" : md5);
     rec->md5_pending = put->op.late_md5 && !rec->md5[0] ? loop_wall_ms() : 0;
     return st;
@@ -144,7 +140,7 @@ static bool displaces_object(const struct put *put)
 /* Commits the new record, unless the bucket is being deleted. The check for a deletion mark and the
  * commit are in one callback. A DeleteBucket therefore either stops this PUT or finds its object
  * (settings_spread()). */
-void put_publish(struct put *put)
+static void put_publish(struct put *put)
 {
     const struct key *key = &put->edit.key;
     if (deletion_mark_of(bucket_settings_of(put->edit.worker->master, key->bytes, key->len))) {
@@ -155,7 +151,7 @@ void put_publish(struct put *put)
 
     bool was_live = put->edit.rec.state == KEY_LIVE;
     bool was_absent = put->stores != OBJECT && !displaces_object(put);
-    enum status st = update_record(put);
+    enum status st = put_update_record(put);
 
     if (put_is_versioned(put))
         put->edit.result = (struct version_result){version_id_of(put->generation, put->naming),
@@ -206,12 +202,14 @@ static void put_history_locked(void *arg, enum status st)
     if (!st)
         st = check_mode(put);
 
-    if (st)
+    if (st) {
         put_end(put, st);
-    else if (put_should_stage(put))
-        put_staged(put);
-    else
-        put_publish(put);
+        return;
+    }
+
+    if (put_should_stage(put))
+        put_move(put, PUT_STAGED);
+    put_publish(put);
 }
 
 /* Decides whether the object may be published, or must wait because only one machine has stored it
@@ -274,7 +272,7 @@ void put_replicated(void *arg, enum status st)
             judge_one_machine(put) != ONE_MACHINE_PUBLISH)
             put_keep_staged(put);
         else
-            put_publish(put);
+            put_switch_to_copy(put);
     } else if (st) {
         replicate_explain(put->rep, st, &put->why);
         put_end(put, st);
@@ -299,8 +297,8 @@ static void put_committed(void *arg, enum status st)
 
     if (st)
         put_end(put, st);
-    else if (put->state == PUT_COPYING_STAGED)
-        put_remove_staged(put);
+    else if (put->state == PUT_STAGED)
+        put_staged(put);
     else
         put_purge_abandoned(put);
 }

@@ -22,9 +22,9 @@ enum put_state {
     PUT_YIELDED,        /* The key is unlocked. */
     PUT_RELOCKING,      /* edit.c is locking the key again. */
     PUT_OVERTAKEN,      /* The key is locked again, but another write used a later generation. */
-    PUT_STAGED,         /* The new object is durable, and the hidden one is being removed. */
-    PUT_COPYING_STAGED, /* The staged object is being copied to generation 0, and published. */
-    PUT_KEEPING_STAGED, /* The staged object itself is being published. */
+    PUT_STAGED,         /* The new object is being published, and the hidden one removed. */
+    PUT_COPYING_STAGED, /* The staged object is being copied to generation 0. */
+    PUT_KEEPING_STAGED, /* The object keeps its staged generation. */
     PUT_STATES
 };
 
@@ -79,7 +79,6 @@ struct put {
     size_t purged;
     /* The following members are used only for replacing a hidden object (put_hidden.c). */
     struct stored *staged; /* the new object, as first stored under a later generation */
-    enum replica_end staged_ends[RECORD_REPLICAS_MAX]; /* each candidate's result for `staged` */
     /* reads `staged` during PUT_COPYING_STAGED */
     struct http_source *reader;
 };
@@ -134,7 +133,7 @@ void put_release_intent(const struct put *put);
 void put_keep_staged(struct put *put);
 bool put_should_stage(const struct put *put) MUST_CHECK;
 void put_staged(struct put *put);
-void put_remove_staged(struct put *put);
+void put_switch_to_copy(struct put *put);
 
 /* --- put_abandoned.c --- */
 enum status put_want_abandoned(struct put *put) MUST_CHECK;
@@ -142,7 +141,7 @@ enum status put_entomb_abandoned(struct put *put) MUST_CHECK;
 void put_purge_abandoned(struct put *put);
 
 /* --- put_publish.c --- */
-void put_publish(struct put *put);
+enum status put_update_record(struct put *put) MUST_CHECK;
 void put_replicated(void *arg, enum status st);
 void put_succeeded(struct put *put);
 

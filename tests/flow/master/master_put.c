@@ -606,24 +606,30 @@ START_TEST(overwriting_that_fails_keeps_the_old_value)
 }
 END_TEST
 
-/* The new object is staged, and then copied to generation 0, which minikeyvalue can read. It keeps
- * its staged generation if a hidden replica is left (1), if it cannot be read back (2), or if the
- * copy fails (3). */
+/* The new object is published under a staged generation, and then copied to generation 0, which
+ * minikeyvalue can read. It keeps its staged generation if a hidden replica is left (1), if it
+ * cannot be read back (2), or if the copy fails (3). */
 START_TEST(an_unlinked_key_is_written_anew)
 {
+    static const char staged[] = "L1 live 1700000000 larder " FAKE_MD5 " v1:1,v2:1,v3:1";
     index_holds("DELETED" OLD_VALUE, ""); /* This needs no --overwrite. */
 
     /* The unlinked object stays in the index while the new object is staged. */
     start_body();
     send_value();
     ck_index("DELETED" OLD_VALUE, NEW_INTENT);
+
+    /* One commit replaces it, so that no crash can lose both objects. */
     upload_ends(ST_OK, "SSSUU");
     index_commits();
+    ck_assert_str_eq(fake_index.value, staged);
+    ck_assert_str_eq(fake_index.event, "put:5");
 
     /* Generation 0 is written only if all of its old files are gone. */
     volumes_answer(_i == 1 ? "204 204 -" : "204 204 404");
     if (_i != 1) {
         index_commits();
+        ck_index(staged, INTENT);
         ck_assert_str_eq(uploads.rep->path, "/54/a9/L2s=");
         ck_assert_str_eq(uploads.rep->expected, FAKE_MD5);
         ck_assert_uint_eq(reading.sink->data(reading.arg, "value", 5), 5);
@@ -632,16 +638,14 @@ START_TEST(an_unlinked_key_is_written_anew)
     if (_i == 0 || _i == 3)
         upload_ends(_i ? ST_NO_SPACE : ST_OK, _i ? "FFFFF" : "SSSUU");
 
-    /* The new object is published in every case. */
+    /* The PUT succeeds in every case. */
     index_commits();
-    ck_assert_str_eq(fake_index.event, "put:5");
     if (_i == 0) {
         volumes_all_answer("204");
         index_commits();
         ck_index("HASH" FAKE_MD5 "v1:1,v2:1,v3:1", "");
     } else {
-        ck_index("L1 live 1700000000 larder " FAKE_MD5 " v1:1,v2:1,v3:1",
-                 _i == 1 ? "W1;garbage 0 mkv v3:1;" : INTENT);
+        ck_index(staged, _i == 1 ? "W1;garbage 0 mkv v3:1;" : INTENT);
     }
     ck_assert_uint_eq(client.answers, 1);
 }
