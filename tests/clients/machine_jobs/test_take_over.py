@@ -99,13 +99,11 @@ class TakeOver(JobsTest):
                 status_lacks read-only
                 run_night --no-deletion
 
-                # The other machines return, and the advised command ends the takeover.
+                # The other machines return, and the takeover ends once their disks have been checked.
                 ssh store2 {START}
                 ssh store3 {START}
                 {AWAIT_FAILOVER}
-                await_status 'returned after a takeover'
-                $(advice verify)
-                status_lacks takeover
+                await 'status_lacks takeover'
                 larder status --json | grep '"min_replicas":2'
                 says 'with 3 replicas' larder status
                 {VERIFY}

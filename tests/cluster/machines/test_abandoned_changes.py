@@ -72,7 +72,7 @@ class AbandonedChanges(FailoverTest):
 
     def lose_every_index(self):
         for machine in self.machines:
-            if machine.parts():
+            if machine.running():
                 machine.stop()
             shutil.rmtree(machine / "a/index")
 

@@ -26,6 +26,11 @@ def problems(machine):
     return " ".join(f"{found['problem']} {found['advice']}" for found in status(machine).get("problems", []))
 
 
+def unverified(machine):
+    """Returns the volumes that have missed a takeover, and have not been checked since."""
+    return {volume["name"] for volume in machine.volumes() if volume.get("unverified")}
+
+
 def old_volumes(machine):
     """Returns the directories in which a machine has set its files aside."""
     return list((machine / "a").glob("volume.old-*"))
@@ -87,6 +92,10 @@ class Takeover(FaultyMachinesTest):
         for key in self.stored:
             self.assertEqual(len(recorded_volumes(self.survivor, key)), 3, key)
 
+    def await_checked(self, machines):
+        volumes = {f"{machine.host}:3001" for machine in machines}
+        self.survivor.until("the volumes are checked", lambda: volumes.isdisjoint(unverified(self.survivor)))
+
     def rebuild_every_index(self):
         for machine in self.machines:
             machine.stop()
@@ -112,14 +121,12 @@ class Takeover(FaultyMachinesTest):
             machine.start("a")
         self.assert_reunited()
 
-        # The status asks for `larder verify --repair` until that has run. This request outlasts the restarts
-        # in which the masters have formed their cluster.
-        if not any(old_volumes(machine) for machine in self.lost):
-            self.assertIn("Run 'larder verify --repair'", problems(self.survivor))
+        # The returned volumes are checked, despite the restarts in which the masters form their cluster.
+        self.await_checked(self.machines)
         self.survivor.run_larder("verify", "--repair")
-        self.assertNotIn("verify --repair", problems(self.survivor))
+        self.assertNotIn("after a takeover", problems(self.survivor))
 
-    def test_the_advice_works_while_one_machine_is_still_down(self):
+    def test_a_machine_is_checked_while_another_is_still_down(self):
         returning, absent = self.lost
         for machine in self.lost:
             machine.stop()
@@ -127,19 +134,13 @@ class Takeover(FaultyMachinesTest):
         self.add_objects_and_delete_photo_0()
 
         returning.start("a")
-        advice = f"verify --repair --without {absent.host}:3001"
-        returning.until("the status asks for a check", lambda: advice in problems(self.survivor))
-        returning.run_larder(*advice.split(), exit_status=ANY)  # The later objects lack their third replica.
-        self.assertIn("also run it without that option", problems(self.survivor))
+        self.await_checked([returning])
+        self.assertEqual(unverified(self.survivor), {f"{absent.host}:3001"})
         self.assert_serves(self.survivor)
 
         absent.start("a")
         self.assert_reunited()
-
-        follower = self.choose_follower()
-        self.assertIn("Run 'larder verify --repair'", problems(follower))
-        follower.run_larder("verify", "--repair")
-        follower.until("the request ends", lambda: "verify --repair" not in problems(follower))
+        self.await_checked([absent])
 
     def test_a_rebuild_ignores_the_deletions_that_the_survivor_missed(self):
         # The survivor is a follower, so that no new leader's claim changes the other disks.

@@ -612,6 +612,7 @@ END_TEST
 START_TEST(an_unlinked_key_is_written_anew)
 {
     static const char staged[] = "L1 live 1700000000 larder " FAKE_MD5 " v1:1,v2:1,v3:1";
+    static const struct meta meta = {.stored_size = 5, .headers = ""};
     index_holds("DELETED" OLD_VALUE, ""); /* This needs no --overwrite. */
 
     /* The unlinked object stays in the index while the new object is staged. */
@@ -624,6 +625,7 @@ START_TEST(an_unlinked_key_is_written_anew)
     index_commits();
     ck_assert_str_eq(fake_index.value, staged);
     ck_assert_str_eq(fake_index.event, "put:5");
+    fake_index.meta = &meta;
 
     /* Generation 0 is written only if all of its old files are gone. */
     volumes_answer(_i == 1 ? "204 204 -" : "204 204 404");

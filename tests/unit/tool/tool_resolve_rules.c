@@ -46,6 +46,8 @@ static const struct row {
     bool d_has_left;            /* Volume d is no longer part of the store. */
     bool takeover;              /* The earlier index is that of a cluster's surviving machine. */
     bool undated_backup;        /* The time of the backup is unknown. */
+    /* The volumes that have missed a takeover, such as "cd". They returned at the time 100000. */
+    const char *unverified;
 } rows[] = {
     /* Empty files */
     {"an empty object", .files = "5 E a b", .record = "live 5 E a b"},
@@ -448,6 +450,30 @@ static const struct row {
      .key = TWO_NAMES, .record = "live 0 A a b", .notes = "moved"},
     {"an additional replica must be stored", .files = "5 A a b c", .known = "live 5 A a b",
      .record = "live 5 A a b c", .notes = "moved"},
+
+    /* Volumes that have missed a takeover */
+    {"an abandoned overwrite does not win", .files = "5 A a b, 7 B c", .unverified = "c",
+     .record = "live 5 A a b"},
+    {"an abandoned majority does not win", .files = "0 A a, 0 B b c", .unverified = "bc",
+     .record = "live 0 A a, few", .notes = "abandoned"},
+    {"an abandoned deletion removes nothing", .files = "5 A a b, tombstone 5 c", .unverified = "c",
+     .record = "live 5 A a b"},
+    {"an abandoned UNLINK hides nothing", .files = "5 A a, 5 A c unlinked", .unverified = "c",
+     .record = "live 5 A a c"},
+    {"an abandoned upload undoes no deletion", .files = "7 B c, 5 A c, tombstone 5 a",
+     .unverified = "c", .record = "deleted, tombstone 5, garbage 5 c, holder a"},
+    {"an abandoned key does not appear", .files = "0 A c", .unverified = "c", .record = "absent",
+     .notes = "abandoned"},
+    {"two unverified volumes may have both replicas", .files = "0 A c d", .unverified = "cd",
+     .record = "live 0 A c d"},
+    {"a skipped volume may have the other replica", .files = "0 A c", .unverified = "c",
+     .without = "d:1", .record = "live 0 A c, few"},
+    {"one trusted fragment confirms the others", .files = "5 A a1 b2 c3", .unverified = "bc",
+     .record = "live 5 A a1 b2 c3"},
+    {"a write after the return counts", .files = "5 A a b, 7 B c new", .unverified = "c",
+     .record = "live 7 B c, few, garbage 5 a b"},
+    {"an earlier index confirms its version", .files = "5 A c d, 7 B c d", .unverified = "cd",
+     .known = "live 5 A c d", .record = "live 5 A c d", .notes = "same abandoned"},
 };
 
 /*
@@ -466,6 +492,7 @@ static const struct row {
  *   presumed    The earlier version is dropped although no tombstone covers it.
  *   was-lost    The version is kept because it had no replica in the earlier index either.
  *   may-hide    A file that may be the latest object is spared, or stays unlinked.
+ *   abandoned   A file on an unverified volume is left out, although it may be the object.
  */
 static void describe_notes(struct buf *out, const struct resolution *got, bool has_index)
 {
@@ -497,6 +524,7 @@ static void describe_notes(struct buf *out, const struct resolution *got, bool h
     buf_adds(out, got->presumed_deleted ? " presumed" : "");
     buf_adds(out, got->was_lost ? " was-lost" : "");
     buf_adds(out, got->may_hide_newer ? " may-hide" : "");
+    buf_adds(out, got->may_be_abandoned ? " abandoned" : "");
 }
 
 /* Fills in what the master's list and a probe of the volumes would show. */
@@ -514,6 +542,9 @@ static struct inventory *inventory_of(const struct row *row)
         struct inventory_volume *volume = (struct inventory_volume *)inventory_volume(inventory, i);
         volume->is_larder = !row->webdav;
         volume->unswept = row->unswept;
+        volume->has_owner = true;
+        if (row->unverified && strchr(row->unverified, 'a' + (int)i))
+            volume->unverified_ms = BACKUP_MS;
         if (row->draining)
             volume->listed = &draining;
     }
