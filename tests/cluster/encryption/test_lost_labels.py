@@ -68,7 +68,7 @@ class LostLabels(CiphertextTest):
         for name in *encrypted, plain:
             remove_attributes(*self.file_paths(name))
 
-        output = self.rebuild_index(self.cluster, exit_status=1)
+        output = self.rebuild_index(self.cluster, "--allow-loss", exit_status=1)
 
         # The rebuild and `larder verify` report each encrypted object. The plain object is unaffected.
         self.assertEqual(output.count(LOST_LABEL), len(encrypted))
@@ -91,7 +91,7 @@ class LostLabels(CiphertextTest):
         kept, repaired = self.file_paths(self.name)
         original = {name: os.getxattr(kept, name) for name in os.listxattr(kept)}
         remove_attributes(kept, repaired)
-        self.rebuild_index(self.cluster, exit_status=1)
+        self.rebuild_index(self.cluster, "--allow-loss", exit_status=1)
 
         # The repaired replica is marked as having lost its label.
         self.delete_and_repair_replica(repaired)
@@ -116,7 +116,7 @@ class LostLabels(CiphertextTest):
         paths = self.file_paths(self.name)
         original = save(files_of(self.cluster, self.name))
         remove_attributes(*paths)
-        self.rebuild_index(self.cluster, exit_status=1)
+        self.rebuild_index(self.cluster, "--allow-loss", exit_status=1)
 
         put_back(original)
         self.assertEqual(self.findings(), [("label", self.name)] * 2)  # There is one for each version.
@@ -148,7 +148,7 @@ class LostLabels(CiphertextTest):
         remove_attributes(*paths)
         for path in paths:
             pathlib.Path(path).write_bytes(bytes(len(stored)))
-        self.rebuild_index(self.cluster)
+        self.rebuild_index(self.cluster, "--allow-loss")
 
         # The ciphertext returns, and is not served as the plain object that the index describes.
         for path in paths:
@@ -165,7 +165,7 @@ class LostLabels(CiphertextTest):
         kept, repaired = self.file_paths(self.name)
         original = save(files_of(self.cluster, self.name)[:1])
         remove_attributes(kept, repaired)
-        self.rebuild_index(self.cluster, exit_status=1)
+        self.rebuild_index(self.cluster, "--allow-loss", exit_status=1)
 
         put_back(original)
         self.delete_and_repair_replica(repaired)
@@ -181,7 +181,7 @@ class LostLabels(CiphertextTest):
         wait_labels(cluster, name, labels_of("2+1"))
         original = save(files_of(cluster, name))
         remove_attributes(*self.file_paths(name))
-        self.rebuild_index(cluster, exit_status=1)
+        self.rebuild_index(cluster, "--allow-loss", exit_status=1)
 
         # The attributes also had the manifest, which describes the fragments, so the new index lacks it.
         self.assertIn(b"fragments", self.expect(self.s3.get(name, sse_c_headers()), 503).body)
@@ -214,6 +214,6 @@ class LostLabels(CiphertextTest):
         self.ok(self.s3.put(copy, ciphertext))
 
         remove_attributes(*self.file_paths(copy))
-        self.rebuild_index(self.cluster)
+        self.rebuild_index(self.cluster, "--allow-loss")
 
         self.assert_object(copy, ciphertext)

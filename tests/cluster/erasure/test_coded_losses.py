@@ -46,7 +46,7 @@ class Rebuild(Recovery):
         remove_all_attributes(files_of(store, "/bare"))
 
         # Recovery reports both as lost, with the reasons.
-        report = self.recover(backup, status=1)
+        report = self.recover(backup, status=1, allow_loss=True)
         self.assertRegex(report, "lost objects +2 ")
         self.assertIn("/few: cannot be read, because too few", report)
         self.assertIn("/bare: cannot be read, because its fragments lack", report)
@@ -114,7 +114,7 @@ class Rebuild(Recovery):
 
         store.master.stop()
         remove_all_attributes(files_of(store, self.object_key))
-        self.recover(backup, status=1)
+        self.recover(backup, status=1, allow_loss=True)
 
         # The version cannot be read, but it is listed with its size, and it cannot be deleted.
         listing = self.read_back(self.bucket, versions="")

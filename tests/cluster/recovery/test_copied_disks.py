@@ -17,6 +17,7 @@ from corruption import remove_attributes
 from locks import LATE, MODE, UNTIL, versioning
 from rebuilds import RebuildTest
 from s3 import texts
+from tool_cases import rebuild_arguments
 from waiting import wait_for
 
 METADATA = {"x-amz-meta-m": "kept", "x-amz-tagging": "t=kept"}
@@ -47,6 +48,21 @@ class CopiedDisks(RebuildTest):
         self.assertTrue(lines[-1].endswith("all is well"), lines)
         return lines[:-1]
 
+    def test_a_rebuild_refuses_to_lose_the_attributes(self):
+        store = self.start_s3_store(volumes=1)
+        key = self.plain_bucket("/plain") + "/k"
+        self.ok(self.s3.put(key, b"v", METADATA))
+        store.settle()
+        store.master.stop()
+        self.imitate_cp(store, store.volumes)
+
+        refusal = store.run_larder(*rebuild_arguments(store), exit_status=1)
+        self.assertRegex(refusal.stderr, "attributes of 1 object are missing.*rsync -aX.*--allow-loss")
+
+        # The old index is unchanged, and still has the tags.
+        store.start_master()
+        self.assertEqual(self.tags(key), ["kept"])
+
     def test_empty_internal_objects_survive_a_rebuild(self):
         # larder stores each of these as an empty file: a bucket, an open multipart upload, the fact that an
         # object's tags were removed, and a delete marker.
@@ -59,7 +75,7 @@ class CopiedDisks(RebuildTest):
         store.settle()
 
         self.imitate_cp(store, store.volumes)
-        report = self.rebuild(store)
+        report = self.rebuild(store, "--allow-loss")
 
         self.assertNotIn("corrupt", report)
         self.assert_all_is_well(store)
@@ -77,7 +93,7 @@ class CopiedDisks(RebuildTest):
         self.imitate_cp(store, store.volumes)
 
         # The rebuild reports the empty file, and the listing has the sizes of both objects.
-        report = self.rebuild(store, status=1)
+        report = self.rebuild(store, "--allow-loss", status=1)
         self.assertIn("/plain/empty", report)
         listing = self.ok(self.s3.get(bucket))
         self.assertEqual(texts(listing, "Contents/Size"), ["0", "1"])
@@ -95,7 +111,7 @@ class CopiedDisks(RebuildTest):
         store.settle()
         original = save(files_of(store, key))  # This includes the attributes.
         self.imitate_cp(store, store.volumes)
-        self.rebuild(store)
+        self.rebuild(store, "--allow-loss")
 
         # The attributes return. They must survive a drain and another rebuild.
         put_back(original)

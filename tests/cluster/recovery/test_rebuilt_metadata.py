@@ -39,12 +39,12 @@ def copy_without_attributes(volume):
 
 
 class MetadataTest(LockTest, BackupTest):
-    def rebuild(self, store, **options):
+    def rebuild(self, store, *arguments, **options):
         """Loses the index, rebuilds it, and starts the master. Returns the finished command."""
         self.lose_index(store)
         finished = store.run_larder("rebuild", "--db", store.path("index"),
                                     "--replicas", str(store.replicas), "--subvolumes", str(store.subvolumes),
-                                    "--volumes", ",".join(store.names()), **options)
+                                    "--volumes", ",".join(store.names()), *arguments, **options)
         store.start_master()
         return finished
 
@@ -143,8 +143,8 @@ class LostAttributes(MetadataTest):
         self.patiently(lambda: store.get("/k"), 404)
         self.assertIn(b'"/k"', self.ok(fetch("GET", store.url + "/?unlinked")).body)
 
-    def rebuild_with_a_deny(self, store, **options):
-        """Rebuilds the index, and starts the master with accounts. `options` apply to `larder rebuild`.
+    def rebuild_with_a_deny(self, store, *arguments, **options):
+        """Rebuilds the index, and starts the master with accounts. The arguments are those of rebuild().
 
         Returns the S3 clients of an admin, and of a user who may not read objects with the tag t=secret."""
         secret = {"StringEquals": {"s3:ExistingObjectTag/t": "secret"}}
@@ -154,7 +154,7 @@ class LostAttributes(MetadataTest):
         accounts = file_with("root pw admin\nann pw download #+iam policies=p\n"
                              f"policy#p unused download #+iam document={rules.replace(' ', '')}\n")
         store.master.argv += ["--credentials", accounts]
-        self.rebuild(store, **options)
+        self.rebuild(store, *arguments, **options)
         root = endpoint_of(store.master, account=("root", "pw"))
         ann = endpoint_of(store.master, account=("ann", "pw"))
         return root, ann
@@ -173,7 +173,7 @@ class LostAttributes(MetadataTest):
         return store
 
     def assert_denied_after_rebuild_until_untagged(self, store, key, **options):
-        root, ann = self.rebuild_with_a_deny(store, **options)
+        root, ann = self.rebuild_with_a_deny(store, "--allow-loss", **options)
         self.patiently(lambda: root.get(key), 200)
         self.assert_denied_for_lost_tags(ann, key)
         self.patiently(lambda: root.delete(key, tagging=""), 204)
@@ -207,7 +207,7 @@ class LostAttributes(MetadataTest):
         store = self.store_with_a_secret_object()
         deny_attributes(store.volumes[0])  # The volume server can then store no attributes.
         copy_without_attributes(store.volumes[0])
-        root, ann = self.rebuild_with_a_deny(store)
+        root, ann = self.rebuild_with_a_deny(store, "--allow-loss")
 
         self.patiently(lambda: root.copy("/plain/k", "/plain/copy"), 200)
         for key in "/plain/k", "/plain/copy":
@@ -244,7 +244,7 @@ class LostAttributes(MetadataTest):
         before = self.headers_of(version)["Last-Modified"]
         copy_without_attributes(store.volumes[0])
 
-        report = self.rebuild(store, exit_status=1).stdout
+        report = self.rebuild(store, "--allow-loss", exit_status=1).stdout
         self.assertIn(
             f"{self.object_key}, version {version}: no replica has intact attributes; it has a legal hold",
             report)

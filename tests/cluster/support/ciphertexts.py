@@ -68,9 +68,9 @@ class CiphertextTest(S3Test, BackupTest):
         """Compares bytes without printing them."""
         self.assertTrue(found == expected, f"{what}: {len(found)} bytes differ from {len(expected)} expected")
 
-    def rebuild_index(self, cluster, exit_status=0):
+    def rebuild_index(self, cluster, *options, exit_status=0):
         """Loses the index, rebuilds it, and returns the rebuild's output as bytes."""
         self.lose_index(cluster)
-        finished = cluster.run_larder(*rebuild_arguments(cluster), exit_status=exit_status)
+        finished = cluster.run_larder(*rebuild_arguments(cluster), *options, exit_status=exit_status)
         cluster.start_master()
         return finished.stdout_bytes

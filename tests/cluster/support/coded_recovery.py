@@ -87,7 +87,7 @@ class Recovery(CodedTest, RebuildTest):
         return ["rebuild", "--db", self.cluster.path("index"), "--subvolumes", str(self.cluster.subvolumes),
                 "--volumes", ",".join(self.cluster.names())]
 
-    def recover(self, backup, *without, status=0):
+    def recover(self, backup, *without, status=0, allow_loss=False):
         """Loses the index, and restores the backup or, if that is None, rebuilds. Returns the output."""
         cluster = self.cluster
         options = ["--without", ",".join(volume.address for volume in without)] if without else []
@@ -95,7 +95,8 @@ class Recovery(CodedTest, RebuildTest):
         if backup:
             self.restore(cluster, backup)
         else:
-            finished = cluster.run_larder(*self.rebuild_options(), *options, exit_status=status)
+            consent = ["--allow-loss"] if allow_loss else []
+            finished = cluster.run_larder(*self.rebuild_options(), *options, *consent, exit_status=status)
         cluster.start_master(ready=not backup and not without)
         if backup:
             finished = cluster.run_larder("verify", "--repair", *options, exit_status=status)

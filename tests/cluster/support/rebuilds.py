@@ -26,12 +26,12 @@ class RebuildTest(LockTest, BackupTest):
         for volume in volumes:
             wait_state(cluster, volume, "up")
 
-    def rebuild(self, cluster, status=0):
+    def rebuild(self, cluster, *options, status=0):
         """Loses the index, starts the volumes that are down, and returns the rebuild's output."""
         self.lose_index(cluster)
         for volume in cluster.volumes:
             if not volume.running():
                 volume.start()
-        finished = cluster.run_larder(*rebuild_arguments(cluster), exit_status=status)
+        finished = cluster.run_larder(*rebuild_arguments(cluster), *options, exit_status=status)
         cluster.start_master()
         return finished.stdout

@@ -58,7 +58,7 @@ class WithoutAttributes(LockTest, BackupTest):
         # The lock survives a rebuild, whose exit status 1 says that it could not recover everything.
         self.lose_index(store)
         store.run_larder("rebuild", "--db", store.path("index"), "--replicas", "1", "--subvolumes", "2",
-                         "--volumes", ",".join(store.names()), exit_status=1)
+                         "--volumes", ",".join(store.names()), "--allow-loss", exit_status=1)
         store.start_master()
         self.is_locked(version)
         self.assertEqual(self.lock_of(self.object_key, versionId=version), ("COMPLIANCE", LATE, None))

@@ -59,7 +59,8 @@ struct metadata {
     /* The totals. metadata_report() describes the counts. */
     struct last_time times;
     uint64_t lost, held, without_attributes, unknown_tags;
-    struct buf notes; /* A line for each of the first objects whose metadata is lost. */
+    uint64_t stripped; /* See metadata_count_stripped(). */
+    struct buf notes;  /* A line for each of the first objects whose metadata is lost. */
 };
 
 /* Returns whether a master has used the disks. It checks the files' names as well as the owners,
@@ -233,6 +234,7 @@ static enum status handle_doubt(struct metadata *metadata, const struct key *key
     if (has_lost_tags && meta_mark_tags_lost(&metadata->meta, &metadata->text))
         return ST_NO_MEMORY;
     metadata->unknown_tags += has_lost_tags;
+    metadata->stripped += verdict == META_NO_ATTRIBUTES && !is_mkv;
 
     if (may_be_mkv) {
         metadata->without_attributes++;
@@ -326,6 +328,11 @@ enum status metadata_put_json(struct metadata *metadata, const struct key *key,
 uint64_t metadata_last_time_ms(const struct metadata *metadata)
 {
     return last_time_ms(&metadata->times);
+}
+
+uint64_t metadata_count_stripped(const struct metadata *metadata)
+{
+    return metadata ? metadata->stripped : 0;
 }
 
 bool metadata_any_lost(const struct metadata *metadata)

@@ -40,6 +40,9 @@ enum status metadata_put_json(struct metadata *metadata, const struct key *key,
 /* Returns the last time that the store has certainly reached, judging by the objects so far, in
  * Unix milliseconds. Returns 0 if no object had a plausible time. */
 uint64_t metadata_last_time_ms(const struct metadata *metadata);
+/* Returns how many of the objects so far have extended attributes on none of their files, although
+ * larder may have written them. Accepts NULL. */
+uint64_t metadata_count_stripped(const struct metadata *metadata);
 /* These two accept NULL. They tell whether any object has lost its metadata, and print which. */
 bool metadata_any_lost(const struct metadata *metadata);
 void metadata_report(const struct metadata *metadata);

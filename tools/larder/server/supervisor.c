@@ -160,6 +160,9 @@ static bool run_rebuild(struct supervisor *supervisor)
     int fd = openat(home->fd, REBUILD_SUMMARY_FILE, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 
     programs_rebuild(supervisor->machine, job);
+    if (supervisor->machine->options->allow_loss || files_exist(home, REBUILD_CONSENT_FILE))
+        child_add(job, "--allow-loss");
+
     job->results = fd < 0 ? 0 : fd;
     bool has_started = child_start(job);
     job->results = 0;
@@ -190,7 +193,8 @@ static bool rebuild_index(struct supervisor *supervisor)
     ino_t index = identify_index(machine);
     if (!index || index == earlier_index) {
         output_error(
-            "the index could not be rebuilt. All other disks must be available, so start "
+            "the index could not be rebuilt, for the reason above. If a disk is not available, "
+            "start "
             "the store's other machines, and start this machine again. If one of them cannot start "
             "because its index is corrupt, rename its directory 'index' first. To give up a disk "
             "of another machine, run 'larder rebuild --store %s --forget HOST:PORT'. If "
@@ -207,6 +211,7 @@ static bool rebuild_index(struct supervisor *supervisor)
         !roster_client_make_sole(machine, true))
         return false;
 
+    (void)unlinkat(directories_home(machine)->fd, REBUILD_CONSENT_FILE, 0);
     index_state_finish_rebuild(members);
     /* The new index has all volumes of the record, so the lost ones must be removed again. */
     for (size_t i = 0; i < members->volumes.count; i++)

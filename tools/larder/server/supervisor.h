@@ -7,6 +7,8 @@
 
 /* A file beside the index, with the summary of the last rebuild. */
 #define REBUILD_SUMMARY_FILE "rebuild-summary"
+/* While this file is beside the index, a rebuild runs with --allow-loss. */
+#define REBUILD_CONSENT_FILE "rebuild-allows-loss"
 
 enum supervisor_end {
     SUPERVISOR_STOPPED, /* SIGINT or SIGTERM arrived. */

@@ -85,6 +85,24 @@ static bool remove_staged(const struct index_plan *plan)
     return ok;
 }
 
+/* Leaves the operator's consent for the rebuild that the next start runs, and withdraws any earlier
+ * one. */
+static bool record_consent(const struct job *job, const struct index_plan *plan)
+{
+    if (job->options.dry_run || plan->source != FROM_OBJECTS)
+        return true;
+
+    struct disk home = plan->home;
+    home.fd = open(home.path, O_RDONLY | O_DIRECTORY | O_CLOEXEC);
+    bool ok = true;
+    if (plan->allows_lost_attributes)
+        ok = files_write(&home, REBUILD_CONSENT_FILE, &(struct buf)BUF_INIT, FILE_PUBLIC);
+    else
+        (void)unlinkat(home.fd, REBUILD_CONSENT_FILE, 0);
+    (void)close(home.fd);
+    return ok;
+}
+
 /* Checks the backup and, unless this is a dry run, restores it as STAGED. */
 static bool stage_backup(const struct job *job, const struct index_plan *plan)
 {
@@ -185,7 +203,7 @@ static bool prepare(struct job *job, struct index_plan *plan)
         return false;
     if (plan->is_under_way) {
         say("The index has already been given up, and is being replaced.\n");
-        return true;
+        return !plan->allows_lost_attributes || record_consent(job, plan);
     }
 
     announce(job, plan);
@@ -194,7 +212,7 @@ static bool prepare(struct job *job, struct index_plan *plan)
         if (!job_announce_restart(job))
             return false;
     }
-    if (!confirm(job, plan))
+    if (!confirm(job, plan) || !record_consent(job, plan))
         return false;
     return plan->source != FROM_BACKUP || stage_backup(job, plan);
 }

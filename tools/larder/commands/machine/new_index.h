@@ -34,7 +34,13 @@ struct new_index_options {
 /* The summary of a rebuild ends with this if something is lost. */
 #define NEW_INDEX_INCOMPLETE "The rebuild could not recover everything; see the counts above.\n"
 
-/* Returns whether any option was given. None of them applies with --db. */
+/* What a rebuild says about objects that have lost their extended attributes. */
+#define NEW_INDEX_WITHOUT_ATTRIBUTES                                                               \
+    "A rebuild would lose their headers, tags and locks, and could not read encrypted or "         \
+    "erasure-coded objects. Copy the disks again with 'rsync -aX', or restore a backup of the "    \
+    "index"
+
+/* Returns whether any option was given. */
 bool new_index_has_options(const struct new_index_options *options) MUST_CHECK;
 /* Returns the exit status. Call it from the handler of arguments_run(). */
 int new_index_run(const struct new_index_options *options);

@@ -2,16 +2,19 @@
 #include "tools/larder/commands/machine/new_index_plan.h"
 
 #include <fcntl.h>
+#include <fts.h>
 #include <string.h>
 
 #include "common/base/json.h"
 #include "common/format/network/address.h"
 #include "common/format/network/url.h"
+#include "common/format/objects/guard_keys.h"
 #include "common/http/client/http_fetch.h"
 #include "common/protocol/routes.h"
 #include "common/protocol/volume_health.h"
 #include "tools/larder/api/volume.h"
 #include "tools/larder/commands/machine/store_steps.h"
+#include "tools/larder/recovery/old_attributes.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/network/addresses.h"
@@ -330,6 +333,58 @@ static bool check_other_machines(struct job *job, const struct index_plan *plan)
     return job_accept_loss(job);
 }
 
+/* Returns true if a sample of the disk's objects has no extended attributes at all. */
+static bool lacks_attributes(const struct disk *disk)
+{
+    enum { SAMPLE = 100 };
+    SCOPED_BUF top = BUF_INIT;
+    buf_addf(&top, "%s/volume", disk->path);
+    FTS *tree = buf_ok(&top) ? fts_open((char *[]){top.data, NULL}, FTS_LOGICAL, NULL) : NULL;
+    if (!tree)
+        return false;
+
+    size_t bare = 0;
+    bool has_any = false;
+    for (FTSENT *entry; !has_any && bare < SAMPLE && (entry = fts_read(tree));) {
+        struct key key;
+        struct scan_file file = {0};
+        const char *path = entry->fts_path + top.len;
+        if (entry->fts_level == 1 && entry->fts_name[0] == '.')
+            (void)fts_set(tree, entry, FTS_SKIP);
+        if (entry->fts_info != FTS_F ||
+            name_parse(path, strlen(path), &key, &file.generation, &file.naming, &file.label))
+            continue;
+
+        SCOPED_BUF headers = BUF_INIT;
+        old_attributes_read(entry->fts_path, &file, &headers);
+        has_any = file.has_expected || file.md5[0];
+        bare += key_is_client_object(&key);
+    }
+
+    (void)fts_close(tree);
+    return bare && !has_any;
+}
+
+/* Asks for consent if all disks of this machine were copied without their attributes. The rebuild
+ * checks every object, but only after the present index has been set aside. */
+static bool check_attributes(struct job *job, struct index_plan *plan)
+{
+    const struct membership *members = job->survey.members;
+    plan->allows_lost_attributes = plan->options->allow_loss;
+    if (plan->source != FROM_OBJECTS || plan->allows_lost_attributes)
+        return true;
+
+    for (size_t i = 0; i < members->disk_count; i++)
+        if (!new_index_forgets_disk(plan, &members->disks[i]) &&
+            !lacks_attributes(&members->disks[i]))
+            return true;
+
+    output_error("the objects on this machine's disks have no extended "
+                 "attributes. " NEW_INDEX_WITHOUT_ATTRIBUTES);
+    plan->allows_lost_attributes = job_accept_loss(job);
+    return plan->allows_lost_attributes;
+}
+
 /* --- The plan --- */
 
 static bool find_home(const struct job *job, struct index_plan *plan)
@@ -387,5 +442,6 @@ bool new_index_plan(struct job *job, struct index_plan *plan)
     /* A master that still runs knows which volumes it refuses. */
     if (job->service.is_active && !plan->takes_over)
         (void)job_examine_store(job, NULL);
-    return check_own_disks(job, plan) && check_other_machines(job, plan);
+    return check_own_disks(job, plan) && check_attributes(job, plan) &&
+           check_other_machines(job, plan);
 }

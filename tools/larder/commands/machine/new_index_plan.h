@@ -19,6 +19,7 @@ struct index_plan {
     enum index_source source;
     bool takes_over;   /* This machine must become the only master of what was a cluster. */
     bool is_under_way; /* The machine is already rebuilding or fetching its index. */
+    bool allows_lost_attributes; /* The operator accepts a rebuild from files without them. */
 };
 
 /* Changes nothing. If the index cannot be replaced, it prints an error and returns false. */

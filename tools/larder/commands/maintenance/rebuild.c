@@ -6,7 +6,8 @@
  *    for the volumes and for the shard map, which determines the keys that this shard owns.
  * 2. rebuild_scan() stores every file and tombstone of the volumes in a scratch database.
  * 3. rebuild_write() turns the files of each key into a record and its metadata.
- * 4. newindex_finish() makes the new index durable, and replaces the old one with it.
+ * 4. Unless check_attributes() refuses it, newindex_finish() makes the new index durable, and
+ *    replaces the old one with it.
  *
  * If the command fails or is interrupted before step 4, it removes its temporary files and leaves
  * the index directory unchanged.
@@ -408,6 +409,23 @@ static enum status rebuild_write(struct rebuild *rebuild)
     return st;
 }
 
+/* Refuses an index that would lose what the extended attributes held, unless the user has accepted
+ * that. Once clients have written to such an index, another copy of the disks cannot help. */
+static enum status check_attributes(const struct rebuild *rebuild)
+{
+    uint64_t count = metadata_count_stripped(rebuild->metadata);
+    if (!count || rebuild->server.allow_loss)
+        return ST_OK;
+
+    SCOPED_BUF objects = BUF_INIT;
+    progress_counts(&objects, "# object~", &count);
+    output_error("no index was created, because the extended attributes of %s are missing or "
+                 "corrupt. " NEW_INDEX_WITHOUT_ATTRIBUTES
+                 ". To accept the loss, run 'larder rebuild' with --allow-loss",
+                 buf_text(&objects));
+    return ST_CONFLICT;
+}
+
 static bool is_given_up(const struct rebuild *rebuild, const char *name)
 {
     const struct buf *names = &rebuild->given_up;
@@ -536,12 +554,15 @@ static bool check_usage(const struct rebuild *rebuild, int arguments)
     bool is_for_separate_master = rebuild->volumes.count || rebuild->without.count ||
                                   rebuild->join || rebuild->shard || rebuild->subvolumes ||
                                   rebuild->replicas || rebuild->threads;
+    struct new_index_options only_for_server = rebuild->server;
+    only_for_server.allow_loss = false;
+
     const char *why = NULL;
     if (!rebuild->db && is_for_separate_master)
         why = "--db DIR is required with these options; DIR is the index directory of a separate "
               "master. For 'larder server', leave them out, and name any lost disk in --forget";
-    else if (rebuild->db && new_index_has_options(&rebuild->server))
-        why = "--dry-run, --yes, --allow-loss, --take-over and --forget cannot be used with --db";
+    else if (rebuild->db && new_index_has_options(&only_for_server))
+        why = "--dry-run, --yes, --take-over and --forget cannot be used with --db";
     else if (arguments)
         why = "there are too many arguments. Separate the items of a list with commas. To name a "
               "store, use --store DIR";
@@ -583,6 +604,8 @@ static int rebuild_all(void *arg, char *const *none UNUSED, int count)
     if (!st && gets_keys(rebuild))
         st = rebuild_write(rebuild);
     if (!st)
+        st = check_attributes(rebuild);
+    if (!st)
         st = newindex_finish(rebuild->index, &rebuild->old);
 
     int result = st == ST_BAD_REQUEST ? EXIT_TROUBLE : EXIT_FAILED;
@@ -618,6 +641,8 @@ static const char summary[] =
     "waits for the new index. The old index is kept. If another machine has the current index,\n"
     "this machine fetches that instead. If the command is interrupted, run it again. See\n"
     "larder-recovery(7), 'What a rebuild cannot recover'.\n\n"
+    "If objects have lost their extended attributes, as after 'cp -r', the rebuild stops unless\n"
+    "you add --allow-loss.\n\n"
     "For a stopped 'larder server' that you start yourself, add --store DIR. Its next start then\n"
     "rebuilds the index. For root, a DIR of the service means the same as no --store.\n\n"
     "For a separate master, stop it, and give --db DIR and --volumes. DIR does not change until\n"
