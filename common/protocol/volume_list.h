@@ -59,7 +59,7 @@ struct listed_volume {
     uint64_t read_age_ms; /* As in struct volume_health, or 0 if the volume does not report it. */
     bool stale;      /* It is foreign because it has changes from another history of the store. */
     bool displaced;  /* Another volume of the store responds at its address. */
-    bool unverified; /* It missed a takeover, and `larder verify --repair` has yet to read it. */
+    bool unverified; /* It missed a takeover, and the master has yet to check its files. */
     bool unswept;    /* A disk was replaced, and not all keys on that disk are flagged yet. */
     const char *why; /* Its problem, for operators, or "". */
 };

@@ -160,8 +160,8 @@ struct local_facts {
     uint64_t replaced_ms;
     bool drained;     /* The volume was empty when this index removed it. */
     bool left_behind; /* This index has gone on without the volume (stale.h). */
-    /* The volume was down during a takeover, and `larder verify --repair` has not read it since. It
-     * may have tombstones that this index never received. */
+    /* The volume was down during a takeover, and has not been checked since. It may have changes
+     * that this index never received (repair/audit/returned.h). */
     bool unverified;
     struct disk_facts disks[VOLUME_DISKS];
 };

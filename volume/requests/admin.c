@@ -330,7 +330,7 @@ static void wake_disk(void *arg UNUSED, struct subvolume *sub)
 enum {
     FEATURES = FEATURE_BATCHED_HEAD | FEATURE_TRAILERS | FEATURE_COPIES | FEATURE_LATE_MD5 |
                FEATURE_VERSIONS | FEATURE_LATE_CHECKSUM | FEATURE_DEPOSITS | FEATURE_FRAGMENTS |
-               FEATURE_CLIENT_KEYS | FEATURE_KEPT_TIMES
+               FEATURE_CLIENT_KEYS | FEATURE_KEPT_TIMES | FEATURE_SET_ASIDE
 };
 
 /* This runs on the event loop. It takes the disks' locks, but those are never held during I/O. */

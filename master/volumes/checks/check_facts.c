@@ -182,8 +182,8 @@ static void save_left_behind(struct check *check, const char *name,
 }
 
 /* Sets the fact `unverified` for a volume that the reconciliation of a takeover cannot read.
- * `larder verify --repair` clears it (admin/reconcile.c). The same change sets `left_behind`,
- * because the takeover may end before the next check. */
+ * repair/audit/returned.h clears it. The same change sets `left_behind`, because the takeover may
+ * end before the next check. */
 static void save_unverified(struct check *check, const char *name, const struct volume_facts *facts,
                             const struct volume_report *report)
 {
