@@ -258,11 +258,11 @@ def upgrade(store):
 
 # --- Through a disaster ---
 
-def rebuild(store, exit_status=0):
+def rebuild(store, *options, exit_status=0):
     cluster = store.cluster
     store.lose_index()
     store.larder("rebuild", "--db", cluster.path("index"), "--replicas=2", "--subvolumes=1",
-                 "--volumes", ",".join(cluster.names()), exit_status=exit_status)
+                 "--volumes", ",".join(cluster.names()), *options, exit_status=exit_status)
     cluster.start_master()
 
 
@@ -291,7 +291,7 @@ def rebuild_without_attributes(store):
     store.cluster.master.stop()
     for volume in store.cluster.volumes:
         copy_without_attributes(volume)
-    rebuild(store, exit_status=1)
+    rebuild(store, "--allow-loss", exit_status=1)
 
 
 def start_restored(store, backup):
