@@ -8,11 +8,11 @@
  * 1. A CORS preflight, or a browser's request for the welcome page, gets its response.
  * 2. With --credentials, the request is authenticated and authorized (api/permit.c). For a key or a
  *    prefix, the authorization follows the wait of step 3.
- * 3. In a master cluster, a write is redirected to the leader, and a read waits until the index is
+ * 3. In a master cluster, a write is passed on to the leader, and a read waits until the index is
  *    up to date (api/gate.c).
  * 4. A removed shard refuses clients if the store has credentials. Unsupported parameters and
  *    headers are refused (api/supported.c).
- * 5. A request for a key of another shard is redirected there.
+ * 5. A request for a key of another shard is passed on to that shard (api/pass_on.c).
  * 6. The handler runs.
  *
  * No client's key can start with /admin/. An unknown path there gets a 404, so adding a route never
@@ -33,6 +33,7 @@
 #include "master/admin/status/totals_page.h"
 #include "master/admin/status/traffic_page.h"
 #include "master/api/api.h"
+#include "master/api/pass_on.h"
 #include "master/api/permit.h"
 #include "master/context.h"
 #include "master/http/cors.h"
@@ -294,7 +295,7 @@ static void dispatch_key(struct worker *worker, struct http_request *req, const 
          * redirects (relay.h). That client cannot be redirected to the key's shard either. */
         get_relayed(worker, req, &key);
     else
-        route_by_key(worker, req, &key, route->on_key);
+        route_by_key_with(worker, req, &key, route->on_key, pass_on_to_shard);
 }
 
 /* Returns whether the request comes from another shard, or was allowed by one. A ticket does not

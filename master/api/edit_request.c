@@ -6,10 +6,11 @@
 #include "common/http/server/http_request.h"
 #include "common/protocol/headers.h"
 #include "master/api/api.h"
+#include "master/api/pass_on.h"
 #include "master/buckets/settings.h"
 #include "master/context.h"
 #include "master/http/input.h"
-#include "master/shards/route.h"
+#include "master/shards/map/shards.h"
 
 struct edit_request {
     struct worker *worker;
@@ -42,7 +43,7 @@ void edit_request_reply(struct worker *worker, struct http_request *req, const s
                         enum status st, const char *why, int success)
 {
     if (st == ST_WRONG_SHARD)
-        route_to_shard(worker, req, shards_other(worker->master->shards, key));
+        pass_on_to_shard(worker, req, shards_other(worker->master->shards, key));
     else if (st)
         http_reply_status(req, st, why);
     else

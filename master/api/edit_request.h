@@ -11,7 +11,7 @@ struct http_request;
 struct edit_operation edit_operation_of(const struct http_request *req, edit_done *done, void *arg);
 
 /* Responds to a request whose edit of `key` has ended with `st`. On success, the response has the
- * HTTP status `success`. If the key has moved to another shard, the client is redirected there. */
+ * HTTP status `success`. If the key has moved to another shard, the request is passed on. */
 void edit_request_reply(struct worker *worker, struct http_request *req, const struct key *key,
                         enum status st, const char *why, int success);
 

@@ -2,164 +2,32 @@
  * Decides when a member of a master cluster may handle a request (see 'Several masters' in
  * larder-api(7)).
  *
- * A write is handled only by the leader, and a follower redirects or forwards it there. During an
+ * A write is handled only by the leader, and a follower passes it on (pass_on.h). During an
  * election, it first waits for the result, unless it is for an /admin/ route and has no account to
  * confirm. A read can be handled by any member, but first waits for the read index: the position in
  * the cluster's log that the local index must reach in order to include every acknowledged write
  * that may concern the read. A stale read skips that wait.
  */
 #include <assert.h>
-#include <stdio.h>
 #include <stdlib.h>
 #include <string.h>
-#include <strings.h>
 
 #include "common/access/secret.h"
 #include "common/format/objects/key.h"
-#include "common/http/client/http_client.h"
 #include "common/http/server/http_server.h"
 #include "common/http/server/http_trace.h"
 #include "common/protocol/headers.h"
 #include "common/protocol/read_slots.h"
+#include "master/api/pass_on.h"
 #include "master/api/permit.h"
 #include "master/cluster/cluster.h"
 #include "master/cluster/etcd.h"
 #include "master/config.h"
 #include "master/context.h"
 #include "master/health/health.h"
-#include "master/http/client_address.h"
-#include "master/http/forward.h"
 #include "master/http/input.h"
-#include "master/http/request_log.h"
 #include "master/index/index.h"
-#include "master/shards/route.h"
-
-/* --- Forwarding a change to a key, because clients may not reach the leader with --relay --- */
-
-/* Returns whether this master can tell the leader who the client is. Without a ticket, the leader
- * would see an anonymous request. Without the client's address, it would apply policies to the
- * address of this master. */
-static bool can_speak_for_client(const struct config *config, const struct http_request *req)
-{
-    return (secret_is_set() || !config->credentials) && client_address(req);
-}
-
-/* Returns whether a follower should forward this write. */
-static bool should_forward(const struct config *config, const struct http_request *req)
-{
-    const struct http_head *head = http_request_head(req);
-    return config->relay && can_speak_for_client(config, req) &&
-           !http_request_has(req, "redirect") && !key_is_admin(head->path, head->path_len);
-}
-
-/* Returns whether another follower has forwarded the request. It must not be passed on again,
- * because two masters may each take the other for the leader. */
-static bool was_forwarded(const struct http_request *req)
-{
-    return http_request_header(req, HEADER_FORWARDED) != NULL;
-}
-
-/* Returns whether a header of a request or a response concerns only one connection, or is meant for
- * the master that the client has contacted, or is added by that master. */
-static bool stays_behind(const char *name)
-{
-    static const char *const names[] = {"Authorization",
-                                        "Connection",
-                                        "Content-Length",
-                                        "Cookie",
-                                        "Date",
-                                        "Expect",
-                                        "Host",
-                                        "Keep-Alive",
-                                        HEADER_BROWSER,
-                                        HEADER_BROWSER_PROOF,
-                                        HEADER_REQUEST_ID,
-                                        HEADER_SHARD,
-                                        HEADER_SIGNATURE,
-                                        "Origin",
-                                        "Server",
-                                        "TE",
-                                        "Transfer-Encoding",
-                                        "Upgrade",
-                                        "Vary",
-                                        "X-Forwarded-For"};
-
-    for (size_t i = 0; i < sizeof names / sizeof *names; i++)
-        if (!strcasecmp(name, names[i]))
-            return true;
-    return false;
-}
-
-/* Adds the client's address to the headers in `lines`. The leader needs it for its access log, and
- * for the policy of a copy's source. */
-static void name_client(const struct http_request *req, const struct buf *url, struct buf *lines)
-{
-    const char *client = client_address(req), *query = strchr(buf_text(url), '?');
-    if (!client || !query)
-        return;
-
-    struct http_head head = *http_request_head(req);
-    head.query = query + 1;
-    head.query_len = strlen(head.query);
-    secret_add_browser(lines, &head, client);
-}
-
-static void describe_forward(const struct forward *forward, struct buf *url, struct buf *lines)
-{
-    const struct http_head *head = http_request_head(forward->req);
-    route_url(forward->worker, forward->req, forward->address, url);
-
-    for (size_t i = 0; i < head->header_count; i++)
-        if (!stays_behind(head->headers[i].name))
-            buf_addf(lines, "%s: %s\r\n", head->headers[i].name, head->headers[i].value);
-    name_client(forward->req, url, lines);
-    buf_adds(lines, HEADER_FORWARDED ": 1");
-}
-
-static void copy_header(void *req, const char *name, const char *value)
-{
-    if (!stays_behind(name))
-        http_reply_header(req, name, value);
-}
-
-static void leader_responded(struct forward *forward, struct http_call *call)
-{
-    request_log_note_forwarded(forward->req, forward->address);
-    http_call_each_header(call, copy_header, forward->req);
-    http_reply(forward->req, http_call_status(call), forward->response.data, forward->response.len);
-
-    forward_clear(forward);
-    free(forward);
-}
-
-static void forward_failed(void *arg, enum status st, const char *why)
-{
-    struct forward *forward = arg;
-    http_reply_status(forward->req, st, why);
-    forward_clear(forward);
-    free(forward);
-}
-
-/* Sends an authorized write to the leader, and responds with the leader's response. The follower
- * follows its own redirect on the client's behalf, so the request has a ticket and no signature,
- * and any release accepts it. */
-static void forward_to_leader(struct worker *worker, struct http_request *req, const char *leader)
-{
-    static const struct forward_endpoint endpoint = {.describe = describe_forward,
-                                                     .responded = leader_responded,
-                                                     .failed = forward_failed,
-                                                     .no_signing = true};
-    struct forward *forward = malloc(sizeof *forward);
-    if (!forward) {
-        http_reply_status(req, ST_NO_MEMORY, NULL);
-        return;
-    }
-
-    *forward =
-        (struct forward){.endpoint = &endpoint, .arg = forward, .worker = worker, .req = req};
-    (void)snprintf(forward->address, sizeof forward->address, "%s", leader);
-    forward_start_eager(forward);
-}
+#include "master/shards/map/shards.h"
 
 /* --- The gate --- */
 
@@ -193,18 +61,15 @@ static unsigned slot_of(const struct http_request *req, enum gate_scope scope)
     return read_slot_of_object(key.bytes, key.len);
 }
 
-/* Redirects the client to the leader, or forwards its request. Returns false, without responding,
- * if no other master is known to be the leader, or if the request has been forwarded already. */
-static bool redirect(struct worker *worker, struct http_request *req)
+/* Passes the request on to the leader. Returns false, without responding, if no other master is
+ * known to be the leader. */
+static bool leave_to_leader(struct worker *worker, struct http_request *req)
 {
     char leader[CLUSTER_ADDRESS_MAX];
-    if (was_forwarded(req) || !cluster_leader(worker->master->cluster, leader))
+    if (!cluster_leader(worker->master->cluster, leader))
         return false;
 
-    if (!is_read(req) && should_forward(worker->master->config, req))
-        forward_to_leader(worker, req, leader);
-    else
-        route_to_master(worker, req, leader);
+    pass_on_to_leader(worker, req, leader);
     return true;
 }
 
@@ -327,7 +192,7 @@ static bool redirect_report(struct worker *worker, struct http_request *req)
     if (key_from_path(&key, head->path, head->path_len) || key_is_admin(key.bytes, key.len))
         return false;
 
-    return redirect(worker, req);
+    return leave_to_leader(worker, req);
 }
 
 /* Refuses, redirects, serves or queues a read, or a write that waits to be authorized. */
@@ -416,10 +281,10 @@ static void pass_local(struct gate *gate)
 
 /* --- Writes --- */
 
-/* Serves, redirects or refuses a write, without waiting for an election. A redirect to the leader
- * carries a ticket, which the leader does not question. A follower must therefore authorize a write
- * itself, with settings that are up to date. So if `done` is set, which means that the write has
- * yet to be authorized, a follower waits for its index as it does for a read. */
+/* Serves, passes on or refuses a write, without waiting for an election. A request that is passed
+ * on carries a ticket, which the leader does not question. A follower must therefore authorize a
+ * write itself, with settings that are up to date. So if `done` is set, which means that the write
+ * has yet to be authorized, a follower waits for its index as it does for a read. */
 static void pass_write(const struct gate *gate)
 {
     struct master *master = gate->worker->master;
@@ -433,7 +298,7 @@ static void pass_write(const struct gate *gate)
         pass_read(gate);
     } else {
         if (!gate->done) {
-            if (redirect(gate->worker, gate->req))
+            if (leave_to_leader(gate->worker, gate->req))
                 return;
         }
 

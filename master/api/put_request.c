@@ -188,7 +188,12 @@ static void put_done(void *arg, enum status st, const char *why, const char *md5
     if (!st && md5[0])
         http_reply_header(put->req, "Content-Md5", md5);
     edit_request_add_version(put->req, put->version);
-    edit_request_reply(put->worker, put->req, &put->key, st, put->why ? put->why : why, 201);
+
+    /* Another shard cannot get the part of the body that has been read. */
+    if (st == ST_WRONG_SHARD && put->sink)
+        http_reply_status(put->req, st, NULL);
+    else
+        edit_request_reply(put->worker, put->req, &put->key, st, put->why ? put->why : why, 201);
 
     put->req = NULL;
     if (!put->in_sink)

@@ -1,5 +1,5 @@
 /*
- * Forwarding serves a change for a client that cannot follow a redirect. The master sends the
+ * Forwarding serves a change that another master must make. The master sends the
  * request to its leader or to another shard, and collects the response. The body passes through one
  * piece at a time.
  */

@@ -9,6 +9,7 @@
 #include "common/format/network/url.h"
 #include "common/http/server/http_request.h"
 #include "common/http/server/http_trace.h"
+#include "common/protocol/encrypted_reads.h"
 #include "common/protocol/headers.h"
 #include "master/shards/map/state.h"
 
@@ -46,6 +47,14 @@ void route_url(struct worker *worker, struct http_request *req, const char *addr
 
 void route_to_master(struct worker *worker, struct http_request *req, const char *address)
 {
+    /* A client may follow the redirect with only the rest of a body of unknown length. */
+    if (http_request_body_length(req) < 0 && !http_request_has(req, REDIRECT_PARAMETER)) {
+        http_reply_status(req, ST_LENGTH_REQUIRED,
+                          "another master must handle this request, but a chunked body cannot "
+                          "follow a redirect. Send the request with a Content-Length");
+        return;
+    }
+
     SCOPED_BUF url = BUF_INIT;
     route_url(worker, req, address, &url);
     if (buf_ok(&url)) {
@@ -57,14 +66,22 @@ void route_to_master(struct worker *worker, struct http_request *req, const char
     }
 }
 
+bool route_find_address(struct worker *worker, struct http_request *req, unsigned shard,
+                        char address[SHARD_ADDRESS])
+{
+    char why[SHARDS_WHY];
+    if (shards_address(worker->master->shards, shard, address))
+        return true;
+
+    http_reply_status(req, ST_SHARD_UNAVAILABLE, shards_why(worker->master->shards, shard, why));
+    return false;
+}
+
 void route_to_shard(struct worker *worker, struct http_request *req, unsigned shard)
 {
-    char address[SHARD_ADDRESS], why[SHARDS_WHY];
-    if (shards_address(worker->master->shards, shard, address))
+    char address[SHARD_ADDRESS];
+    if (route_find_address(worker, req, shard, address))
         route_to_master(worker, req, address);
-    else
-        http_reply_status(req, ST_SHARD_UNAVAILABLE,
-                          shards_why(worker->master->shards, shard, why));
 }
 
 bool route_to_first(struct worker *worker, struct http_request *req)
@@ -98,40 +115,48 @@ struct waiting_request {
     struct http_request *req;
     struct key key;
     route_server *serve;
+    route_sender *send;
 };
 
 static void located(void *arg, enum status st, unsigned shard)
 {
     struct waiting_request *waiting = arg;
     if (st || shard)
-        route_to_shard(waiting->worker, waiting->req, shard);
+        waiting->send(waiting->worker, waiting->req, shard);
     else
         waiting->serve(waiting->worker, waiting->req, &waiting->key);
     free(waiting);
 }
 
 static void wait_for_key(struct worker *worker, struct http_request *req, const struct key *key,
-                         route_server *serve)
+                         route_server *serve, route_sender *send)
 {
     struct waiting_request *waiting = malloc(sizeof *waiting);
     if (!waiting) {
         http_reply_status(req, ST_NO_MEMORY, NULL);
         return;
     }
-    *waiting = (struct waiting_request){.worker = worker, .req = req, .key = *key, .serve = serve};
+    *waiting = (struct waiting_request){
+        .worker = worker, .req = req, .key = *key, .serve = serve, .send = send};
     shards_locate_eager(worker, key, located, waiting);
+}
+
+void route_by_key_with(struct worker *worker, struct http_request *req, const struct key *key,
+                       route_server *serve, route_sender *send)
+{
+    unsigned other;
+    if (!shards_find(worker->master->shards, key, &other))
+        wait_for_key(worker, req, key, serve, send);
+    else if (other)
+        send(worker, req, other);
+    else
+        serve(worker, req, key);
 }
 
 void route_by_key(struct worker *worker, struct http_request *req, const struct key *key,
                   route_server *serve)
 {
-    unsigned other;
-    if (!shards_find(worker->master->shards, key, &other))
-        wait_for_key(worker, req, key, serve);
-    else if (other)
-        route_to_shard(worker, req, other);
-    else
-        serve(worker, req, key);
+    route_by_key_with(worker, req, key, serve, route_to_shard);
 }
 
 /* Handles a key that turns out to be on this shard after all. The redirect makes the client repeat

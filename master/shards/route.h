@@ -14,11 +14,16 @@ struct http_request;
 void route_url(struct worker *worker, struct http_request *req, const char *address,
                struct buf *url);
 
-/* Responds with a 307 to the same URI at `address`. A client that waits for 100 Continue sends its
- * body only to that master. */
+/* Responds with a 307 to the same URI at `address`. A chunked request gets 411 instead, unless it
+ * asks for a redirect. Pass a client's change of a key on with api/pass_on.h. */
 void route_to_master(struct worker *worker, struct http_request *req, const char *address);
 
-/* Redirects to a shard's master. Responds with 503 if the shard is down or `shard` is 0. */
+/* Copies the address of a shard's master. Responds with 503, and returns false, if the shard is
+ * down or `shard` is 0. */
+bool route_find_address(struct worker *worker, struct http_request *req, unsigned shard,
+                        char address[SHARD_ADDRESS]) MUST_CHECK;
+
+/* Redirects to a shard's master, or responds like route_find_address(). */
 void route_to_shard(struct worker *worker, struct http_request *req, unsigned shard);
 
 /* Redirects to the first shard. Returns false, without responding, if this is the first shard. */
@@ -29,6 +34,10 @@ bool route_to_first(struct worker *worker, struct http_request *req) MUST_CHECK;
 typedef void route_server(struct worker *worker, struct http_request *req, const struct key *key);
 void route_by_key(struct worker *worker, struct http_request *req, const struct key *key,
                   route_server *serve);
+/* Works like route_by_key(), but calls `send` instead of route_to_shard(). */
+typedef void route_sender(struct worker *worker, struct http_request *req, unsigned shard);
+void route_by_key_with(struct worker *worker, struct http_request *req, const struct key *key,
+                       route_server *serve, route_sender *send);
 
 /* Checks whether the key has moved away while `serve` was reading the index. If so, takes over the
  * request to redirect the client, and returns true. */

@@ -168,8 +168,8 @@ class Masters(Cluster):
         """Waits until one of two masters redirects a write and the other does not. `account` is the
         access key and its secret key, because writer() does not work in a store with credentials."""
         def find():
-            redirects = {curl("-u", ":".join(account), "-X", "DELETE", master.url + "/k").status == 307:
-                         master for master in self.masters}
+            redirects = {curl("-u", ":".join(account), "-X", "DELETE", master.url + "/k?redirect").status
+                         == 307: master for master in self.masters}
             return len(redirects) == 2 and (redirects[False], redirects[True])
         return poll("one master follows the other", 20 * SLOW, find, every=0.1)
 
@@ -179,6 +179,10 @@ class Masters(Cluster):
     def put_at(self, master, key, value, follow=True, timeout=60):
         return fetch("PUT", self.url_at(master, key), harness.to_bytes(value), follow=follow,
                      timeout=timeout)
+
+    def put_without_forwarding(self, master, key, value):
+        """Returns this master's own response, which is a 307 if it follows another."""
+        return fetch("PUT", self.url_at(master, key, "redirect"), harness.to_bytes(value), follow=False)
 
     def get_at(self, master, key, query="", headers=None, follow=True, timeout=60):
         return fetch("GET", self.url_at(master, key, query), headers=headers or {}, follow=follow,

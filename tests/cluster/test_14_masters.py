@@ -29,9 +29,9 @@ class BasicTest(MastersTest):
         self.expect(late, 503)
         self.expect(c.get_at(others[0], "/any/0", "", {"Larder-Sequence": "x"}), 400)
         for method, key in (("DELETE", "/any/0"), ("UNLINK", "/any/1"), ("REBALANCE", "/any/2")):
-            answer = fetch(method, c.url_at(others[0], key, "a=b"), follow=False)
+            answer = fetch(method, c.url_at(others[0], key, "a=b&redirect"), follow=False)
             self.expect(answer, 307)
-            self.assertEqual(answer.headers["location"], c.url_at(writer, key, "a=b"))
+            self.assertEqual(answer.headers["location"], c.url_at(writer, key, "a=b&redirect"))
             self.expect(fetch(method, c.url_at(others[1], key)), 204)
         for reader in c.masters:
             self.expect(c.get_at(reader, "/any/0"), 404)
@@ -39,11 +39,11 @@ class BasicTest(MastersTest):
         self.wait_same(c)
 
     def test_body_is_sent_once(self):
-        """A client that waits for 100 Continue is redirected before it sends anything."""
+        """A client that asks for a redirect and waits for 100 Continue gets it before it sends anything."""
         c = self.new_masters()
         other = c.followers()[0]
         with Raw(other.port) as connection:
-            connection.send(b"PUT /once HTTP/1.1\r\nHost: a\r\nContent-Length: 5\r\n"
+            connection.send(b"PUT /once?redirect HTTP/1.1\r\nHost: a\r\nContent-Length: 5\r\n"
                             b"Expect: 100-continue\r\n\r\n")
             self.expect(connection.answer("PUT"), 307)
         for number, master in enumerate(c.masters):
@@ -149,7 +149,7 @@ class WriterTest(MastersTest):
                 slowest = max(slowest, self.back(c, began, "/thawed/%d" % n))
                 writer.resume()
                 writer.frozen = False
-                answer = c.put_at(writer, "/woken/%d" % n, "by the old one", follow=False)
+                answer = c.put_without_forwarding(writer, "/woken/%d" % n, "by the old one")
                 if c.state(writer)["role"] != "writer":
                     self.expect(answer, 307, 503)
             taken.update(load.taken)

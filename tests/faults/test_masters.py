@@ -38,7 +38,7 @@ class WriterTest(SeveralTest):
             time.sleep(rng.random())
             victim.resume()
             # It has no term any more, so whatever it is asked, it answers no write.
-            answer = store.put_at(victim, "/woken", "by the old one", follow=False)
+            answer = store.put_without_forwarding(victim, "/woken", "by the old one")
             self.assertIn(answer.status, (307, 503))
         return took
 

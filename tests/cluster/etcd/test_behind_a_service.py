@@ -1,6 +1,6 @@
 """Tests masters behind one address, as in Kubernetes.
 
-With --relay, followers forward writes of the native API to the leader. The probe /admin/ready?serving keeps a
+Followers forward writes of the native API to the leader. The probe /admin/ready?serving keeps a
 full store in service, and keeps a restarted master out of service until it has rejoined.
 """
 import hashlib
@@ -117,8 +117,16 @@ class ForwardingTest(MastersTest):
 
         self.assertEqual(response.status, 307)
 
-    def test_a_request_is_not_forwarded_twice(self):
-        self.expect(self.send("PUT", "/app/b", b"value", {"Larder-Forwarded": "1"}), 503)
+    def test_an_upload_that_cannot_be_forwarded_is_refused(self):
+        response = curl("-u", ACCOUNT, "--interface", TRUSTED_PROXY, "-H", "X-Forwarded-For: ?", "-T", "-",
+                        self.follower.url + "/app/b", data=b"value")
+
+        self.assertEqual(response.status, 503)
+        self.assertIn(b"malformed X-Forwarded-For", response.body)
+
+    def test_a_request_is_not_forwarded_endlessly(self):
+        self.expect(self.send("PUT", "/app/b", b"value", {"Larder-Forwarded": "7"}), 201)
+        self.expect(self.send("PUT", "/app/c", b"value", {"Larder-Forwarded": "8"}), 503)
 
 
 class ServingTest(MastersTest):

@@ -110,7 +110,8 @@ class ElectionTest(MastersTest):
             # redirect or refuse them. /admin/stored/KEY is the route by which another shard deletes a key.
             shard.send(b"DELETE /admin/stored/new HTTP/1.1\r\nHost: a\r\n\r\n")
             reader.send(b"GET /new HTTP/1.1\r\nHost: a\r\n\r\n")
-            deleter.send(b"DELETE /new HTTP/1.1\r\nHost: a\r\n\r\n")  # A 404 would not involve etcd.
+            # A 404 would not involve etcd.
+            deleter.send(b"DELETE /new?redirect HTTP/1.1\r\nHost: a\r\n\r\n")
             leader.resume()
             self.assertIn(reader.answer().status, (302, 503))
             self.assertIn(deleter.answer().status, (307, 503))

@@ -67,5 +67,5 @@ class UnconfirmedLeaderTest(MastersTest):
         cluster.put_soon(successor, "/new", "value", seconds=60)
 
         # The old leader's index lacks the key, but a 404 would be wrong.
-        response = fetch("DELETE", old_leader.url + "/new", follow=False, timeout=60 * SLOW)
+        response = fetch("DELETE", old_leader.url + "/new?redirect", follow=False, timeout=60 * SLOW)
         self.expect(response, 503)

@@ -93,7 +93,8 @@ class Followers(ConditionTest, MastersTest):
 
         def current_release_leads():
             # Only a leader reports that the key is missing. A follower would redirect the request.
-            return fetch("DELETE", leader.url + "/k", headers=basic(ROOT), follow=False).status == 404
+            response = fetch("DELETE", leader.url + "/k?redirect", headers=basic(ROOT), follow=False)
+            return response.status == 404
 
         def keep_follower_from_leading():
             """A leader of the earlier release would refuse the policy itself, without the advice."""

@@ -37,7 +37,7 @@ class RedirectedCopies(S3Test, ShardsTest):
 
     def redirect_for(self, user, query_prefix=""):
         """Returns the URL, with its ticket, to which the first shard redirects the user's copy."""
-        url = f"{self.store.master.url}{self.copy}?{query_prefix}from={self.source}"
+        url = f"{self.store.master.url}{self.copy}?{query_prefix}redirect&from={self.source}"
         response = fetch("PUT", url, b"", basic(f"{user}:{user}-secret"), follow=False)
         return self.expect(response, 307).headers["location"]
 

@@ -572,7 +572,7 @@ class SeveralMastersTest(MastersTest):
         # A redirect to the leader carries a ticket, which allows only that request.
         for key, scheme in {"/app/a": "Basic", "/app/b": "Signature Version 4"}.items():
             upload = curl(*CURL_AUTHENTICATION[scheme], "-L", "-u", "app:pw", "-T", file_with("value"),
-                          follower.url + key)
+                          follower.url + key + "?redirect")
             self.expect(upload, 201)
             redirect_status, redirect_headers = upload.hops[0]
             self.assertEqual(redirect_status, 307)

@@ -102,9 +102,8 @@ class PolicyTest:
                     self.expect(job.get(f"/home/ann/{number}"), status)
                     self.expect(job.put(f"/home/bob/{number}", b"value"), 403)
 
-        # A master may redirect a native PUT to the master that is responsible.
         self.run_key("policy", "set", "home", "-", data=HOME)
-        check_anns_folder(status=200, native_put_statuses=[201, 307])
+        check_anns_folder(status=200, native_put_statuses=[201])
 
         # HIDDEN has only a Deny, so it allows nothing.
         self.run_key("policy", "set", "home", "-", data=HIDDEN)

@@ -241,7 +241,7 @@ class TwoMasters(SeparateMasters, MastersTest):
         self.expect(session.get("/bucket"), 200)
 
         requests = [("POST", "/admin/accounts", b'{"action":"add","access_key":"extra"}'),
-                    ("PUT", "/bucket/a", b"a")]
+                    ("PUT", "/bucket/a?redirect", b"a")]
         tickets = [redirect(old, *request) for request in requests]
 
         public = policy(statement("s3:GetObject", "arn:aws:s3:::bucket/*", Principal="*")).encode()
@@ -401,7 +401,7 @@ class Release14(SeparateMasters, MastersTest, ShardsTest):
         """Checks that the server accepts only `new`, and that the ticket in its redirect works at the other
         master."""
         def is_stored():
-            response = fetch("PUT", server.url + key, b"a", basic(new), follow=False)
+            response = fetch("PUT", server.url + key + "?redirect", b"a", basic(new), follow=False)
             return response.status == 307 and fetch("PUT", response.headers["location"], b"a").status == 201
 
         wait_for("the other release accepts the ticket", is_stored)

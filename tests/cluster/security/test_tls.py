@@ -303,10 +303,9 @@ class SeveralMastersTest(MastersTest):
         cluster = self.new_masters(masters=2, **STORE)
         follower = cluster.followers()[0]
 
-        # The follower redirects a PUT to the leader. put_soon() repeats the PUT until it succeeds.
+        # The follower forwards a PUT to the leader. put_soon() repeats the PUT until it succeeds.
         response = cluster.put_soon(follower, "/a", "value")
-        first_status = response.hops[0][0]
-        self.assertEqual(first_status, 307)
+        self.assertEqual(response.hops, [])
 
         run_with_ca(cluster, "put", "/b", "-", "-m", follower.url, data=b"other")
         self.assertEqual(cluster.get_at(follower, "/b").body, b"other")

@@ -4,6 +4,7 @@
 
 #include <check.h>
 
+#include "master/api/pass_on.h"
 #include "master/shards/route.h"
 
 bool route_if_gone(struct worker *worker UNUSED, struct http_request *req UNUSED,
@@ -12,8 +13,8 @@ bool route_if_gone(struct worker *worker UNUSED, struct http_request *req UNUSED
     return false;
 }
 
-void route_to_shard(struct worker *worker UNUSED, struct http_request *req UNUSED,
-                    unsigned shard UNUSED)
+void pass_on_to_shard(struct worker *worker UNUSED, struct http_request *req UNUSED,
+                      unsigned shard UNUSED)
 {
     ck_abort();
 }
