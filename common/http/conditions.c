@@ -57,6 +57,16 @@ struct conditions conditions_of(const struct http_head *head)
     };
 }
 
+/* Returns whether a tag that lacks its quotes equals `etag`, and advances *at past it. Clients send
+ * the MD5 of an object in that form. */
+static bool bare_tag_matches(const char **at, const char *etag)
+{
+    const char *from = *at;
+    size_t len = strcspn(from, " \t,");
+    *at += len;
+    return len + 2 == strlen(etag) && !memcmp(from, etag + 1, len);
+}
+
 /* Returns whether the entity tag at *at equals `etag`. A weak tag ("W/") can match only if `weak`
  * is set. Advances *at past the tag, or sets it to NULL if there is no valid tag. */
 static bool tag_matches(const char **at, const char *etag, bool weak)
@@ -80,7 +90,12 @@ bool conditions_match(const char *list, const char *etag, bool weak)
         list += strspn(list, " \t,");
         if (!*list)
             return false;
-        if (*list == '*' || tag_matches(&list, etag, weak))
+        if (*list == '*')
+            return true;
+
+        bool is_bare = *list != '"' && strncmp(list, "W/", 2) != 0;
+        bool matches = is_bare ? bare_tag_matches(&list, etag) : tag_matches(&list, etag, weak);
+        if (matches)
             return true;
     }
     return false;

@@ -30,6 +30,15 @@ struct edit_operation edit_operation_of(const struct http_request *req, edit_don
                                    .arg = arg};
 }
 
+void edit_request_add_md5(struct http_request *req, const char *md5)
+{
+    if (!md5[0])
+        return;
+
+    http_reply_header(req, "Content-Md5", md5);
+    http_reply_headerf(req, "ETag", "\"%s\"", md5);
+}
+
 void edit_request_add_version(struct http_request *req, struct version_result version)
 {
     char id[VERSION_ID_TEXT];

@@ -185,8 +185,8 @@ static void body_resume(struct http_source *source)
 static void put_done(void *arg, enum status st, const char *why, const char *md5)
 {
     struct put_request *put = arg;
-    if (!st && md5[0])
-        http_reply_header(put->req, "Content-Md5", md5);
+    if (!st)
+        edit_request_add_md5(put->req, md5);
     edit_request_add_version(put->req, put->version);
 
     /* Another shard cannot get the part of the body that has been read. */

@@ -114,6 +114,18 @@ class ConditionsTest(ClusterTest):
 
         self.check_etag_conditions(key)
 
+    def test_the_etag_and_the_md5_that_a_write_returns_work_as_conditions(self):
+        key = self.key()
+        put = self.expect(self.cluster.put(key, "first"), 201)
+        self.assert_changes_refused(key, {"If-None-Match": put.headers["content-md5"]})
+
+        self.expect(self.cluster.put(key, "second", If_Match=put.headers["content-md5"]), 201)
+        self.assert_changes_refused(key, {"If-Match": put.headers["content-md5"]})
+
+        copy_key = self.key()
+        copy = self.expect(self.cluster.request("PUT", copy_key, b"", query="from=" + key), 201)
+        self.expect(self.cluster.put(copy_key, "third", If_Match=copy.headers["etag"]), 201)
+
     def test_changes_honour_the_etags_of_objects_without_md5(self):
         # The index must lack the MD5 too, or the volume servers would get it from there.
         cluster = self.new_cluster(volumes=3, master_options=["--overwrite", "--no-md5sum"])

@@ -91,8 +91,8 @@ END_TEST
 START_TEST(if_none_match_gives_304_if_it_lists_the_etag)
 {
     static const char *const headers[] = {
-        "\"abc\"",        "W/\"abc\"", "*", " * ", "\"x\", \"abc\"", "\"x\",W/\"abc\" , \"y\"",
-        "\"a,b\",\"abc\""};
+        "\"abc\"",         "W/\"abc\"", "*",     " * ", "\"x\", \"abc\"", "\"x\",W/\"abc\" , \"y\"",
+        "\"a,b\",\"abc\"", "abc",       "x, abc"};
 
     FOR_EACH (header, headers) {
         int status = status_for((struct conditions){.if_none_match = *header});
@@ -103,7 +103,7 @@ END_TEST
 
 START_TEST(if_none_match_gives_200_for_other_and_malformed_etags)
 {
-    static const char *const headers[] = {"\"abcd\"", "\"ab\"", "abc",   "",
+    static const char *const headers[] = {"\"abcd\"", "\"ab\"", "ab",    "abcd",    "",
                                           ",",        "\"abc",  "W/abc", "\"x\" , "};
 
     FOR_EACH (header, headers) {
@@ -118,6 +118,9 @@ START_TEST(if_match_compares_strongly)
     ck_assert_int_eq(status_for((struct conditions){.if_match = etag}), 200);
     ck_assert_int_eq(status_for((struct conditions){.if_match = "*"}), 200);
     ck_assert_int_eq(status_for((struct conditions){.if_match = "\"x\""}), 412);
+    /* A tag may lack its quotes. */
+    ck_assert_int_eq(status_for((struct conditions){.if_match = "abc"}), 200);
+    ck_assert_int_eq(status_for((struct conditions){.if_match = "x"}), 412);
     /* A weak tag never matches strongly. */
     ck_assert_int_eq(status_for((struct conditions){.if_match = "W/\"abc\""}), 412);
 }
