@@ -222,6 +222,9 @@ bool secret_is_claimed(const struct http_head *head)
     return http_head_header(head, HEADER_SIGNATURE) || split_ticket(head->query, &len, proof);
 }
 
+static const char ticket_has_expired[] =
+    "the ticket in the URL has expired, or the servers' clocks differ; ask the master again";
+
 const char *secret_refusal(const struct http_head *head, enum ticket_for server)
 {
     char given[PROOF_SIZE] = "", expected[PROOF_SIZE] = "";
@@ -251,9 +254,13 @@ const char *secret_refusal(const struct http_head *head, enum ticket_for server)
     if (s.until < now || s.until > latest)
         return signature ? "the clocks of this server and the sender differ by more than 15 "
                            "minutes; synchronize them"
-                         : "the ticket in the URL has expired, or the servers' clocks differ; ask "
-                           "the master again";
+                         : ticket_has_expired;
     return NULL;
+}
+
+bool secret_ticket_has_expired(const struct http_head *head, enum ticket_for server)
+{
+    return secret_refusal(head, server) == ticket_has_expired;
 }
 
 bool secret_has_signed(const struct http_head *head)

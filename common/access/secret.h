@@ -84,5 +84,7 @@ bool secret_has_signed(const struct http_head *head) MUST_CHECK;
 /* Returns NULL if the request has a valid signature or ticket, and otherwise a message for the
  * client. The secret must be set. */
 const char *secret_refusal(const struct http_head *head, enum ticket_for server) MUST_CHECK;
+/* Returns whether the request has a genuine ticket that is refused only because of its time. */
+bool secret_ticket_has_expired(const struct http_head *head, enum ticket_for server) MUST_CHECK;
 
 #endif

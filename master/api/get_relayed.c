@@ -4,6 +4,7 @@
  */
 #include <inttypes.h>
 #include <stdlib.h>
+#include <string.h>
 
 #include "common/encryption/cipher_label.h"
 #include "common/format/objects/properties.h"
@@ -33,12 +34,20 @@ struct relayed_get {
     struct key key;
 };
 
+/* Returns whether a browser's player asks, and would be redirected to a URL with a ticket. A player
+ * keeps using that URL after the ticket has expired, and then follows no further redirect. */
+static bool would_outlast_ticket(const struct config *config, const struct http_request *req)
+{
+    const char *destination = config->secret ? http_request_header(req, "Sec-Fetch-Dest") : NULL;
+    return destination && (!strcmp(destination, "video") || !strcmp(destination, "audio"));
+}
+
 /* A cross-origin request is always relayed, because after a redirect the browser would also need
  * CORS permission from the volume server. So is a read by version. */
 bool relay_is_wanted(const struct config *config, const struct http_request *req)
 {
-    bool by_default =
-        config->relay && !http_request_has(req, "redirect") && !http_request_has(req, "avoid");
+    bool by_default = (config->relay || would_outlast_ticket(config, req)) &&
+                      !http_request_has(req, "redirect") && !http_request_has(req, "avoid");
     return by_default || http_request_has(req, "relay") || version_of(req).kind ||
            cors_origin(config, req);
 }

@@ -14,6 +14,7 @@
 
 struct flow;
 struct http_request;
+struct service;
 
 enum { RESPONSE_ETAG = MD5_HEX + 16 };
 
@@ -48,6 +49,11 @@ void response_without_object(const struct response_plan *plan, struct http_reque
  * - The client has already been redirected from this location.
  */
 bool redirect_to_replica(struct flow *flow) MUST_CHECK;
+
+/* Redirects a read whose ticket has expired to the object's URL at a master. That URL has no
+ * ticket, so the master decides again whether the client may read. Returns false, without sending a
+ * response, if no master is known or the path is not an object's. */
+bool redirect_for_new_ticket(const struct service *service, struct http_request *req) MUST_CHECK;
 
 /* Returns false if another server has asked, which may read ciphertext. */
 bool response_is_for_client(const struct http_request *req);

@@ -239,13 +239,33 @@ class StoreTest(ClusterTest):
         self.expect(fetch("GET", f"{other_replica_url}?{ticket}"), 403)
         self.expect(fetch("GET", f"{self.cluster.url}{file_path(key)}?{ticket}"), 403)
 
-    def test_an_expired_ticket_is_refused(self):
-        path = file_path(self.put_new_object())
-        expired = SECRET.proof("volume", "GET", path, life=-5)
+    def url_with_expired_ticket(self, method, key):
+        ticket = SECRET.proof("volume", method, file_path(key), life=-5)
+        return f"{self.cluster.volumes[0].url}{file_path(key)}?larder-ticket={ticket}"
 
-        response = fetch("GET", self.cluster.volumes[0].url + path + "?larder-ticket=" + expired)
+    def test_a_read_with_an_expired_ticket_is_authorized_again(self):
+        private_key = self.put_new_object()
+        self.expect(request_as(self.cluster, "root", "PUT", "/public/video", b"value"), 201)
+
+        public = fetch("GET", self.url_with_expired_ticket("GET", "/public/video"), None, {"Range": "bytes=2-"},
+                       follow=True)
+        private = fetch("GET", self.url_with_expired_ticket("GET", private_key), follow=True)
+
+        self.assertEqual(self.expect(public, 206).body, b"lue")
+        self.expect(private, 401)
+
+    def test_a_change_with_an_expired_ticket_is_refused(self):
+        response = fetch("DELETE", self.url_with_expired_ticket("DELETE", self.put_new_object()))
 
         self.assert_forbidden(response, saying=b"expired")
+
+    def test_a_browsers_player_gets_no_ticket_that_could_expire(self):
+        self.expect(request_as(self.cluster, "root", "PUT", "/public/song", b"value"), 201)
+
+        for destination, status in {"video": 200, "audio": 200, "image": 302}.items():
+            with self.subTest(destination):
+                headers = {"Sec-Fetch-Dest": destination}
+                self.expect(fetch("GET", self.cluster.url + "/public/song", None, headers, follow=False), status)
 
     def test_an_altered_ticket_is_refused(self):
         url = replica_url_with_ticket(self.cluster, self.put_new_object(), method="HEAD")
