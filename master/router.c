@@ -75,7 +75,12 @@ struct route {
 static void list_keys(struct worker *worker, struct http_request *req)
 {
     bool detailed = http_request_has(req, "sizes") || http_request_has(req, "versions");
-    if (http_request_has(req, "totals"))
+    if (!supported_listing(req))
+        return;
+
+    if (http_request_has(req, "unlinked"))
+        list_start(worker, req);
+    else if (http_request_has(req, "totals"))
         totals_page_list(worker, req);
     else if (http_request_has(req, "lineage"))
         lineage_route_start(worker, req);
@@ -126,7 +131,7 @@ static void refuse_path(struct worker *worker UNUSED, struct http_request *req)
 /* The first route that matches is used. The routes for keys come first because they are the hot
  * path, and the last of them matches every key. */
 static const struct route routes[] = {
-    {GET, PERMIT_READ, "unlinked", .start = list_start},
+    {GET, PERMIT_READ, "unlinked", .start = list_keys},
     {GET, PERMIT_READ, "list", .start = list_keys},
     {GET, PERMIT_READ, "watch", .start = watch_start},
     {GET, PERMIT_READ, "record", .on_key = keys_record},

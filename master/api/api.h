@@ -41,7 +41,7 @@ enum permission {
 
 /*
  * gate_start_eager() calls `serve` once this member of a master cluster may handle the request.
- * Otherwise it redirects or refuses the request. Do not call it on a master without a cluster.
+ * Otherwise it passes on or refuses the request. Do not call it on a master without a cluster.
  *
  * `scope` says what the response depends on. `route` is only passed on to `serve`.
  */
@@ -69,6 +69,8 @@ void gate_responding(const struct master *master, struct http_request *req);
 /* Checks the query parameters against the allow list `allowed`, which may be NULL to allow all.
  * Returns false if it has refused the request. */
 bool supported_parameters(struct http_request *req, const char *allowed) MUST_CHECK;
+/* Checks the parameters of ?list or ?unlinked. Returns false if it has refused the request. */
+bool supported_listing(struct http_request *req) MUST_CHECK;
 /* Checks the parameters and headers of a request for one key, without reading its body. Returns
  * false if it has refused the request. */
 bool supported_on_key(struct http_request *req, const char *allowed) MUST_CHECK;

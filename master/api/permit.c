@@ -54,16 +54,20 @@ struct permit {
     char path[KEY_CAPACITY]; /* The decoded key, or the prefix of a listing. */
 };
 
-/* Returns advice for an unsigned request that probably comes from another server, which has no
- * access key. Returns NULL for other requests. */
-static const char *advice_to_unsigned(const struct http_head *head)
+/* Returns advice for an unsigned request, or NULL if the text of ST_UNSIGNED applies. Some requests
+ * probably come from another server, which has no access key. */
+static const char *advice_to_unsigned(const struct http_request *req)
 {
+    const struct http_head *head = http_request_head(req);
     if (http_head_has_path(head, ROUTE_ADD_VOLUME) && http_head_header(head, HEADER_IDENTITY))
         return "the master has --credentials: start the master and the volume with the same "
                "--secret FILE, or use 'larder add-volume'";
     if (http_head_has_path(head, ROUTE_CHECKPOINT))
         return "this store requires credentials. Start all masters with the same --secret FILE. "
                "For the larder command, set LARDER_ACCESS_KEY and LARDER_SECRET_KEY";
+    if (http_request_is_private(req))
+        return "this store requires credentials: set LARDER_ACCESS_KEY and LARDER_SECRET_KEY, or "
+               "run curl with -u ACCESS_KEY:SECRET_KEY";
     return NULL;
 }
 
@@ -74,7 +78,7 @@ static void refuse(const struct permit *permit, enum status st, const char *why)
     if (st == ST_DENIED && account_is_anonymous(permit->account)) {
         st = ST_UNSIGNED;
         if (!permit->explained)
-            why = advice_to_unsigned(http_request_head(req));
+            why = advice_to_unsigned(req);
         /* Basic authentication is offered only if others cannot read the connection. */
         http_reply_headerf(req, "WWW-Authenticate", "%s realm=\"larder\"",
                            http_request_is_private(req) ? "Basic" : "AWS4-HMAC-SHA256");

@@ -5,7 +5,8 @@
  * meant to narrow the write, and ignoring it would overwrite or delete the entire object.
  *
  * A read accepts unknown parameters, because links carry many of them for caches and scripts. It
- * refuses only the parameters with which S3 asks for something other than the object.
+ * refuses only the parameters with which S3 asks for something other than the object, and those
+ * that should narrow a listing but would not.
  */
 #include <stdio.h>
 #include <string.h>
@@ -53,6 +54,39 @@ bool supported_parameters(struct http_request *req, const char *allowed)
                                                              : ALLOW_NAME_SHOWN,
                        parameter.name);
         return refuse(req, ST_BAD_REQUEST, why);
+    }
+    return true;
+}
+
+/* The parameters with which S3 pages a listing. */
+#define S3_PAGING "continuation-token key-marker marker max-keys start-after "
+
+/* Returns why a listing would ignore a parameter that should change its result, or NULL. */
+static const char *why_ignored(const struct http_request *req, const struct parameter *parameter)
+{
+    bool is_unlinked = http_request_has(req, "unlinked");
+    bool is_detailed = http_request_has(req, "sizes") || http_request_has(req, "versions") ||
+                       http_request_has(req, "totals");
+    bool groups = allow_list_has("delimiter ", parameter) && parameter->value_len;
+    bool pages = allow_list_has(S3_PAGING, parameter) && parameter->value_len;
+
+    if (pages)
+        return "S3's parameters for paging are not supported on this port. Use limit= and start=";
+    if (is_unlinked && (groups || allow_list_has("sizes versions ", parameter)))
+        return "?unlinked lists only keys. Leave out sizes, versions and delimiter";
+    if (groups && !is_detailed)
+        return "this form of listing has no folders, so it cannot use a delimiter. Add &sizes";
+    return NULL;
+}
+
+bool supported_listing(struct http_request *req)
+{
+    const struct http_head *head = http_request_head(req);
+    struct parameter parameter;
+    for (size_t at = 0; query_next(head->query, head->query_len, &at, &parameter);) {
+        const char *why = why_ignored(req, &parameter);
+        if (why)
+            return refuse(req, ST_BAD_REQUEST, why);
     }
     return true;
 }

@@ -43,6 +43,29 @@ class Prefixes(ClusterTest):
                     listed = [key for key in KEYS if f'"{key}"' in listing]
                     self.assertEqual(listed, ["/docs/ann/a"])
 
+    def test_a_listing_refuses_a_parameter_that_it_would_ignore(self):
+        advice_for_target = {
+            "/docs/?list&delimiter=/": b"Add &sizes",
+            "/docs/?list&max-keys=1": b"Use limit= and start=",
+            "/docs/?list&sizes&marker=ann": b"Use limit= and start=",
+            "/docs/?list&versions&start-after=ann": b"Use limit= and start=",
+            "/docs/?unlinked&sizes": b"lists only keys",
+            "/docs/?list&unlinked&delimiter=/": b"lists only keys",
+        }
+        for target, advice in advice_for_target.items():
+            with self.subTest(target):
+                self.assertIn(advice, self.expect(self.get(target, ROOT), 400).body)
+
+    def test_a_listing_accepts_a_parameter_that_changes_nothing(self):
+        for target in ("/docs/?list&delimiter=", "/docs/?list&marker=", "/docs/?list&_=1798748330"):
+            with self.subTest(target):
+                self.expect(self.get(target, ROOT), 200)
+
+    def test_the_advice_to_an_anonymous_client_is_a_password(self):
+        refusal = self.expect(self.get("/docs", {}), 401)
+
+        self.assertIn(b"run curl with -u ACCESS_KEY:SECRET_KEY", refusal.body)
+
     def test_a_prefix_with_invalid_percent_encoding_is_refused(self):
         self.expect(self.get("/?list&prefix=100%", ROOT), 400)
 
