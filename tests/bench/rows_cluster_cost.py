@@ -1,5 +1,5 @@
-"""What three masters and three members of etcd cost, compared with one master. Requests are signed
-S3 requests for 4 KiB objects with three replicas. CPU time is that of all servers, including etcd."""
+"""What three masters and three members of etcd cost, compared with one master. Most requests are
+signed S3 requests for 4 KiB objects with three replicas. CPU time is that of all servers, including etcd."""
 import os
 import time
 
@@ -16,7 +16,8 @@ OBJECTS = {"prefix": "/bench/read/", "size": "4K", "keys": 100}
 IDLE_SECONDS = 10
 ETCD_OPTIONS = ["--heartbeat-interval", "200", "--backend-batch-interval", "1s"]  # See larder-services(7).
 NAMES = ["cluster-" + name for name in ("idle-cpu", "idle-syncs", "get-leader", "get-follower", "put",
-                                        "lone-get-leader", "lone-get-follower", "lone-put")]
+                                        "lone-get-leader", "lone-get-follower", "lone-put",
+                                        "forward-small", "forward-large")]
 
 
 def start_cluster(several, credentials):
@@ -99,6 +100,18 @@ def request_rows(b, one, several):
           lambda: milliseconds(puts(b, several.writer().s3, 1)), lambda: milliseconds(puts(b, one.s3, 1)))
 
 
+def forward_rows(b, several):
+    def milliseconds(master, size):
+        result = load(master.url, "put", 1, b.seconds, env=SIGNED, prefix="/bench" + b.prefix(), size=size)
+        return 1000 / result["per_second"]
+
+    for name, size in (("small", "4K"), ("large", "32M")):
+        b.row(Row("cluster-forward-" + name, f"latency of a lone native PUT of {size} at a follower, synced",
+                  "the leader", None, "ms", "ratio most"),
+              lambda size=size: milliseconds(several.followers()[0], size),
+              lambda size=size: milliseconds(several.writer(), size))
+
+
 def all_rows(b):
     if not b.wants(*NAMES):
         return
@@ -117,6 +130,7 @@ def all_rows(b):
             ask("PUT", url + "/bench")
             load(url, "put", 4, env=SIGNED, **OBJECTS)
         request_rows(b, one, several)
+        forward_rows(b, several)
     finally:
         if several:
             set_aside(b, several, "cluster-three")
