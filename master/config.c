@@ -170,8 +170,7 @@ static const struct option_spec specs[] = {
     {"webhook-max-age", 0, OPTION_DURATION, &parsed.webhook_max_age_ms, 1000, 0xffffffff, NULL,
      "TIME", "drop events that have waited this long (default: 7d)"},
     {"relay", 0, OPTION_FLAG, &parsed.relay, 0, 0, NULL, NULL,
-     "pass objects and changes on to other servers, instead of redirecting clients there (default: "
-     "off)"},
+     "send objects to clients, instead of redirecting them to the volume servers (default: off)"},
     {"name", 0, OPTION_LIST, &parsed.names, 0, 0, NULL, "HOST,...",
      "further host names of the store; browsers need them if it has no access keys (default: "
      "none)"},
