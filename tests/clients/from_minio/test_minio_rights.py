@@ -328,16 +328,18 @@ class Rights(ImportsUsers, ClusterTest):
         senders = {"anonymous": None, "user": ("user-" + bucket, SECRET), "root": root.account}
         clients = clients or {sender: S3(root.port, account) for sender, account in senders.items()}
 
-        # MinIO never makes an object public, and larder needs ACLs turned on for that. With them, only the
-        # policies decide whether the request is denied.
-        if root is self.larder:
-            self.expect(root.put("/" + bucket, ACLS_ON, ownershipControls=""), 200)
-
         verdicts = {}
         for sender, s3 in clients.items():
             for name, response in send(s3, "/" + bucket, versions):
                 self.assertIn(response.status, (200, 204, 403, 404, 405, 501), (name, response))
                 verdicts[f"{sender}: {name}"] = b"<Code>AccessDenied" not in response.body
+
+                # The next request publishes an object, which MinIO does not implement. In larder, the
+                # policies decide on it only if ACLs are turned on.
+                if root is self.larder and name == "get bucket ACL":
+                    self.expect(root.put("/" + bucket, ACLS_ON, ownershipControls=""), 200)
+            if root is self.larder:
+                self.expect(root.delete("/" + bucket, ownershipControls=""), 204)
         return verdicts
 
     def is_named(self, request, bucket, output, policy=None):
