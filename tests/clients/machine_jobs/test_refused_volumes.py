@@ -136,8 +136,12 @@ class Refused(JobsTest):
     def test_the_only_disk_is_put_back_after_its_replacement(self):
         self.run_isolated(
             self.first_machine(),
-            self.joined_machine("store2", DISK1),
+            self.new_machine("store2", disks=1),
             on("store2", f"""
+                # This machine keeps its secrets on its disk, as machines did that joined with release 1.7.0.
+                echo 'secrets-dir =' >>{CONF}
+                ssh store1 larder token | says Done larder join {DISK1}
+                sed -i /^secrets-dir/d {CONF}
                 larder repair --wait
 
                 # A new disk replaces the only disk of store2.
