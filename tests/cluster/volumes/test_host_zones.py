@@ -3,6 +3,8 @@
 Each loopback address stands for a machine. In a key's record, "volumes" is where its replicas are, and
 "wanted" is where they belong.
 """
+import shutil
+
 from harness import ClusterTest, start_together
 from waiting import wait_for
 
@@ -70,5 +72,20 @@ class HostZones(ClusterTest):
         store.master.stop()
         store.master = store.new_master(options=["--grace", "0"])
         store.start_master()
-        wait_for("every object is on both machines", lambda: self.fewest_machines(store, keys) == 2, every=0.2)
+        wait_for("every object is on both machines",
+                 lambda: self.fewest_machines(store, keys) == 2, every=0.2)
         self.assertNotIn("may not survive", store.run_larder("status").stdout)
+
+    def test_a_rebuilt_index_needs_no_rebalance(self):
+        """The zones differ in size, so the order of an object's replicas depends on them."""
+        store = self.start_store([*MACHINES, MACHINES[0], MACHINES[1], MACHINES[1], "127.0.0.5"])
+        keys = self.put_objects(store)
+
+        store.master.stop()
+        shutil.rmtree(store.path("index"))
+        store.run_larder("rebuild", "--volumes", ",".join(store.names()), "--subvolumes", "1",
+                         "--db", store.path("index"))
+        store.start_master()
+
+        self.assertEqual(self.fewest_machines(store, keys), 3)
+        self.assert_balanced(store, keys)
