@@ -5,10 +5,11 @@ Each loopback address stands for a machine. In a key's record, "volumes" is wher
 """
 import shutil
 
-from harness import ClusterTest, start_together
+from harness import ClusterTest, build_release, from_release, start_together
 from waiting import wait_for
 
 MACHINES = ["127.0.0.2", "127.0.0.3", "127.0.0.4"]
+RELEASE_1_7 = "92c5e61c"
 
 
 class HostZones(ClusterTest):
@@ -75,6 +76,29 @@ class HostZones(ClusterTest):
         wait_for("every object is on both machines",
                  lambda: self.fewest_machines(store, keys) == 2, every=0.2)
         self.assertNotIn("may not survive", store.run_larder("status").stdout)
+
+    def test_an_upgraded_master_spreads_the_objects_of_release_1_7(self):
+        earlier = build_release(RELEASE_1_7)
+        store = self.new_cluster(volumes=0, replicas=3, subvolumes=1, start=False,
+                                 master_options=["--grace", "0"])
+        volumes = [self.add_server(store, host) for host in MACHINES * 3]
+        store.master = store.new_master()
+
+        # Only the volume servers of the first machine have been upgraded so far.
+        for server in [store.master, *volumes[1::3], *volumes[2::3]]:
+            server.argv = from_release(earlier, server.argv)
+        start_together(volumes)
+        store.start_master()
+        keys = self.put_objects(store)
+        self.assertLess(self.fewest_machines(store, keys), 3)
+
+        store.master.stop()
+        store.master = store.new_master()
+        store.start_master()
+        store.run_larder("repair", "--wait")
+
+        self.assertEqual(self.fewest_machines(store, keys), 3)
+        store.run_larder("verify", "--deep")
 
     def test_a_rebuilt_index_needs_no_rebalance(self):
         """The zones differ in size, so the order of an object's replicas depends on them."""
