@@ -38,8 +38,10 @@ def partitioned_drive(image, mount_points):
         for number, mount_point in enumerate(mount_points, 1):
             run_command("addpart", device, str(number), str((number - 1) * sectors), str(sectors))
             partition = f"{device}p{number}"
-            if not os.path.exists(partition):
-                raise unittest.SkipTest("needs a /dev in which new partitions appear")
+            if not os.path.exists(partition):  # A container's /dev does not show new devices.
+                numbers = pathlib.Path("/sys/class/block", os.path.basename(partition), "dev").read_text()
+                run_command("mknod", partition, "b", *numbers.strip().split(":"))
+                cleanups.callback(os.remove, partition)
 
             os.makedirs(mount_point, exist_ok=True)
             run_command("mkfs.ext4", "-q", "-F", partition)
