@@ -139,14 +139,6 @@ bool s3_parameter(const struct s3 *s3, const char *name, struct buf *out)
     return !input_text(s3->req, name, out) && strlen(buf_text(out)) == out->len;
 }
 
-const char *s3_quoted(const char *tags, char buffer[META_ETAG])
-{
-    if (!tags || strpbrk(tags, "\"*,"))
-        return tags;
-    (void)snprintf(buffer, META_ETAG, "\"%s\"", tags);
-    return buffer;
-}
-
 bool s3_may(const struct s3 *s3, enum right right, const struct key *key)
 {
     return account_may(s3->signer.account, right, key->bytes, key->len);

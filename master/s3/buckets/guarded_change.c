@@ -32,8 +32,8 @@ static bool check_conditions(struct s3 *s3)
         return true;
 
     const char *policy = s3_settings(s3)->text[SETTING_POLICY];
-    const char *match = s3_quoted(s3_header(s3, "If-Match"), s3->match);
-    const char *none_match = s3_quoted(s3_header(s3, "If-None-Match"), s3->none_match);
+    const char *match = s3_header(s3, "If-Match");
+    const char *none_match = s3_header(s3, "If-None-Match");
     char etag[POLICY_ETAG_SIZE];
     if (policy && !s3_check(s3, policy_etag(policy, etag), NULL))
         return false;

@@ -180,7 +180,10 @@ static bool parse_element(void *state, const char *name, const char *text)
     } else if (!strcmp(name, "ETag")) {
         if (deleting->match.len)
             return false;
-        buf_adds(&deleting->match, s3_quoted(text, s3->match));
+
+        bool lacks_quotes = !strpbrk(text, "\"*,"); /* size_tag_add() needs them. */
+        buf_addf(&deleting->match, lacks_quotes ? "\"%s\"" : "%s", text);
+
         /* The ETag must be short and have no line breaks, because it may be sent to another shard
          * in a header. */
         return strlen(text) < META_ETAG && !strpbrk(text, "\r\n");
