@@ -116,6 +116,19 @@ class SecuredTest(BucketCommandTest):
         self.assertTrue(shown.stdout.endswith("Public: no\n"), shown)
         self.assertEqual(shown.stderr, "")
 
+    def test_a_bucket_with_too_many_acls_to_examine_is_not_called_private(self):
+        most_acls_examined = 500
+        for number in range(most_acls_examined + 1):
+            self.ok(self.s3.put(f"{self.bucket}/{number}", b"", {"x-amz-grant-read": "id=reader"}))
+        later_bucket = self.name + "-later"
+        self.run_bucket(later_bucket, "--create")
+
+        self.assertIn("Public: not by its settings\n", self.run_bucket(self.name).stdout)
+
+        # The large bucket does not keep the list from examining the buckets after it.
+        table = self.run_bucket().stdout
+        self.assertRegex(table, rf"\n{self.name} .* not by its settings\n{later_bucket} .* no\n")
+
     def test_a_policy_that_admits_everyone_from_some_addresses_makes_a_bucket_public(self):
         statement = {"Effect": "Allow", "Principal": "*", "Action": "s3:PutObject",
                      "Resource": f"arn:aws:s3:::{self.name}/*",

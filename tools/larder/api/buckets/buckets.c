@@ -184,17 +184,20 @@ bool buckets_summarize(struct client *client, const char *name, struct bucket_li
 void buckets_examine_objects(struct client *client, struct bucket_list *list)
 {
     uint64_t budget = EXAMINED_MAX;
-    for (size_t i = 0; i < list->count && budget >= COST_OF_BUCKET; i++) {
+    for (size_t i = 0; i < list->count && budget / 2 >= COST_OF_BUCKET; i++) {
         struct bucket_summary *bucket = &list->items[i];
 
-        /* One large bucket must not use up what would suffice for many small ones. */
+        /* A bucket leaves half of the budget to the later ones, even if its count is outdated. */
+        uint64_t reserved = i + 1 < list->count ? budget / 2 : 0;
+        uint64_t share = budget - reserved;
         bool is_too_large =
-            list->count > 1 && bucket->objects != BUCKET_NO_FIGURE && bucket->objects > budget;
+            list->count > 1 && bucket->objects != BUCKET_NO_FIGURE && bucket->objects > share;
         if (!bucket->has_unexamined_objects || is_too_large)
             continue;
 
-        budget -= COST_OF_BUCKET;
-        enum object_exposure exposure = object_acls_examine(client, bucket->name, &budget);
+        share -= COST_OF_BUCKET;
+        enum object_exposure exposure = object_acls_examine(client, bucket->name, &share);
+        budget = reserved + share;
         bucket->has_unexamined_objects = exposure == OBJECTS_UNKNOWN;
         if (exposure == OBJECTS_PUBLIC)
             bucket->public_by |= PUBLIC_BY_OBJECT_ACL;
