@@ -26,6 +26,8 @@ from shards import Groups, ShardsTest
 
 CLIENTS = pathlib.Path(__file__).resolve().with_name("clients")
 CA = Authority()
+TRUST = {name: CA.cert
+         for name in ("CURL_CA_BUNDLE", "NODE_EXTRA_CA_CERTS", "REQUESTS_CA_BUNDLE", "SSL_CERT_FILE")}
 SECRET = Secret()
 ACCOUNT = "app:the-secret-of-app"
 CONTENT = os.urandom(3_000_001)  # A master closes the connection if it refuses more than 1 MiB.
@@ -63,9 +65,7 @@ class Jobs:
         self.client = self.command()
 
     def send(self, method, target, source="", *headers, **options):
-        trust = dict.fromkeys(("CURL_CA_BUNDLE", "NODE_EXTRA_CA_CERTS", "REQUESTS_CA_BUNDLE", "SSL_CERT_FILE"),
-                              CA.cert)
-        environment = {"PATH": os.environ["PATH"], "ACCOUNT": self.account, **trust}
+        environment = {"PATH": os.environ["PATH"], "ACCOUNT": self.account, **TRUST}
 
         finished = run_command(*self.client, method, self.url + target, source, *headers, env=environment,
                                cwd=self.home, **options)
@@ -143,7 +143,8 @@ class Jobs:
     def do_all_jobs(self, url, account, keys):
         self.url, self.account, self.keys = url, account, keys
         for job in (self.upload_a_file, self.replace_an_object_with_a_slow_stream, self.read_a_range,
-                    self.replace_an_object_only_if_it_is_unchanged, self.list_in_pages, self.delete_an_object):
+                    self.replace_an_object_only_if_it_is_unchanged, self.list_in_pages,
+                    self.delete_an_object):
             with self.subTest(job=job.__name__):
                 job()
 

@@ -247,8 +247,8 @@ class StoreTest(ClusterTest):
         private_key = self.put_new_object()
         self.expect(request_as(self.cluster, "root", "PUT", "/public/video", b"value"), 201)
 
-        public = fetch("GET", self.url_with_expired_ticket("GET", "/public/video"), None, {"Range": "bytes=2-"},
-                       follow=True)
+        public = fetch("GET", self.url_with_expired_ticket("GET", "/public/video"), None,
+                       {"Range": "bytes=2-"}, follow=True)
         private = fetch("GET", self.url_with_expired_ticket("GET", private_key), follow=True)
 
         self.assertEqual(self.expect(public, 206).body, b"lue")
@@ -265,7 +265,9 @@ class StoreTest(ClusterTest):
         for destination, status in {"video": 200, "audio": 200, "image": 302}.items():
             with self.subTest(destination):
                 headers = {"Sec-Fetch-Dest": destination}
-                self.expect(fetch("GET", self.cluster.url + "/public/song", None, headers, follow=False), status)
+                response = fetch("GET", self.cluster.url + "/public/song", None, headers, follow=False)
+
+                self.expect(response, status)
 
     def test_an_altered_ticket_is_refused(self):
         url = replica_url_with_ticket(self.cluster, self.put_new_object(), method="HEAD")
