@@ -123,6 +123,7 @@ class Spellings(ClusterTest):
         self.check(
             Row("larder mv docs/a ~/dir/", {"/docs/a": None, "/HOME/dir/a": b"stored"},
                 says="command continues"),
+            Row("larder put dir/inner file", {"/dir/inner": b"local"}, says="the other file's content"),
             Row("larder cp docs/a dir/", {"/dir/a": b"stored"}, says="'larder get'"),
             Row("larder cp docs/a a.txt", {"/a.txt": b"stored"}, says="'larder get'"),
             Row("larder sync dir ~/copy", {"/HOME/copy/inner": b"inner"}, says="'larder get'"),

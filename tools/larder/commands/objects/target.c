@@ -28,7 +28,7 @@ static const char *const explanations[] = {
     [TARGET_DOTS] = DOTS " would become part of the keys. Use a prefix such as photos/ or /, or "
                          "add --raw if you want such keys. To write local files, use 'larder get'",
     [TARGET_EMPTY] = "the destination is empty. Write / if you want the top of the store",
-    [TARGET_OTHER_FILE] =
+    [TARGET_NEXT_FILE] =
         "this names a local file, so its object would get the other file's content. To store both "
         "files, use 'larder put FILE... PREFIX/'. Add --raw if you mean it as the key",
     [TARGET_DOTS_IN_KEY] = DOTS " becomes part of the key, so browsers and 'larder get -r' may be "
@@ -37,6 +37,9 @@ static const char *const explanations[] = {
                           "BUCKET/NAME instead, and give the address with --master",
     [TARGET_HOST] = "its first part is taken as a folder in this store, and not as a host. Choose "
                     "a store with --master, or begin the key with / if you want that folder",
+    [TARGET_OTHER_FILE] =
+        "this names a local file, but is taken as the key, so the object gets the other file's "
+        "content. To store both files, use 'larder put FILE... PREFIX/'" SILENCE,
     [TARGET_LOCAL] = "this looks like a local path, but the command continues, and uses it as a "
                      "name in the store. To download objects from there, use 'larder get'" SILENCE,
 };
@@ -123,6 +126,12 @@ static bool names_other_file(const struct target *target)
     return S_ISREG(key.st_mode) && S_ISREG(source.st_mode) && !is_same;
 }
 
+static bool have_same_directory(const char *a, const char *b)
+{
+    size_t len = (size_t)(tree_name(a) - a);
+    return len == (size_t)(tree_name(b) - b) && memcmp(a, b, len) == 0;
+}
+
 enum target_fault target_judge(const struct target *target)
 {
     const char *text = target->resolved;
@@ -137,8 +146,10 @@ enum target_fault target_judge(const struct target *target)
         return may_be_key ? TARGET_URL_AS_KEY : TARGET_URL;
     }
 
+    /* A file in another directory may well be the new content of a mirrored one. */
     if (names_other_file(target))
-        return TARGET_OTHER_FILE;
+        return have_same_directory(target->typed, target->source) ? TARGET_NEXT_FILE
+                                                                  : TARGET_OTHER_FILE;
 
     /* A script that runs `put "$dir/$file"` reads its objects back with the same spelling. */
     if (!tree_is_normalized(skip_slash(text))) {

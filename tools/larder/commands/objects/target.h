@@ -35,11 +35,12 @@ enum target_fault {
     TARGET_URL,
     TARGET_DOTS,
     TARGET_EMPTY,
-    TARGET_OTHER_FILE,
+    TARGET_NEXT_FILE,
     /* These get a warning. */
     TARGET_DOTS_IN_KEY,
     TARGET_URL_AS_KEY,
     TARGET_HOST,
+    TARGET_OTHER_FILE,
     TARGET_LOCAL
 };
 
