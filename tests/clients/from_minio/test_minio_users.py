@@ -109,16 +109,20 @@ class Users(ImportsUsers, ClusterTest):
         self.run_import(self.export())
         self.admin("group disable", "former")
         self.admin("policy create", "odd", file_with(json.dumps(UNENFORCEABLE)))
-        self.admin("policy attach", "odd", "--user", "gus")
-        # Remove both users from larder, so that the next import adds them again.
-        for name in "fay", "gus":
-            self.accounts(action="remove", access_key=name)
+        # Two new users depend on those.
+        for name in "hal", "ivy":
+            self.admin("user add", name, PASSWORD)
+        self.admin("policy attach", "readwrite", "--user", "hal")
+        self.admin("user svcacct add", "hal", "--access-key", "of-hal", "--secret-key", PASSWORD)
+        self.admin("group add", "former", "hal")
+        self.admin("policy attach", "consoleAdmin", "odd", "--user", "ivy")
 
         output = self.run_import(self.export(), status=1)
 
-        self.assertIn("'fay': its group 'former' is different in larder", output)
+        self.assertIn("'hal': its group 'former' is different in larder", output)
         self.assertIn("MinIO's group is disabled", output)
-        self.assert_same_permissions(["fay", "of-fay"])
+        for name in "hal", "of-hal":
+            self.assertEqual(set(statuses(self.larder_port, name).values()), {403})
 
-        self.assertIn("'gus' gets no rights: its policy 'odd'", output)
-        self.assertEqual(set(statuses(self.larder_port, "gus").values()), {403})
+        self.assertIn("'ivy' gets no rights: its policy 'odd'", output)
+        self.assertEqual(set(statuses(self.larder_port, "ivy").values()), {403})

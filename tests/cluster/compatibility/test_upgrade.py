@@ -443,7 +443,7 @@ class NotifyingUpgradeTest(EveryRelease, ShardsTest):
         wait_for("the volumes have the member list", lambda: all(path.exists() for path in member_lists))
         surviving_lists = member_lists[:-1]
         lost.kill()
-        store.run_larder("remove-volume", "--lost", "--yes", lost.address)
+        store.run_larder("remove-volume", "--lost", "--allow-loss", lost.address)
         wait_for("the other volumes know of the loss",
                  lambda: all("given_up" in path.read_text() for path in surviving_lists))
 
