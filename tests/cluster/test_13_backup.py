@@ -81,7 +81,7 @@ class TakingTest(BackupTest):
 
         backup = cluster.run_larder("backup", cluster.path("backup"))
 
-        self.assertRegex(backup.stderr, "no objects.*'larder offsite'")
+        self.assertRegex(backup.stdout, "no objects.*'larder offsite'")
 
     def test_a_restore_from_a_directory_names_the_offsite_command(self):
         cluster = self.new_cluster(volumes=1)

@@ -282,7 +282,7 @@ class Departures(StatusTest):
 
         # Once it is down too, the command accepts the loss.
         running.kill()
-        finished = store.run_larder("remove-volume", "--lost", "--yes", running.address)
+        finished = store.run_larder("remove-volume", "--lost", "--allow-loss", running.address)
         self.assertIn("1 object will be lost", finished.stderr)
 
     def test_a_volume_is_given_up_only_after_the_other_fragments_are_confirmed_on_disk(self):

@@ -52,6 +52,8 @@
 #include "tools/larder/terminal/output.h"
 
 #define SHARDS_MAGIC "LARDERSH"
+#define NO_OBJECTS                                                                                 \
+    "This backup has only the index, and no objects. 'larder offsite' backs those up."
 
 /* The state of a backup or a restore. */
 struct backup {
@@ -409,7 +411,7 @@ static void report_backup(const struct backup *backup)
     if (!map)
         buf_addf(&text, " at sequence %" PRIu64,
                  checkpoint_reader_header(backup->reader)->sequence);
-    say("%s: %s\n", backup->file, buf_text(&text));
+    say("%s: %s\n" NO_OBJECTS "\n", backup->file, buf_text(&text));
 }
 
 /* Runs `larder backup`. `arg` points to the value of --master. */
@@ -440,6 +442,8 @@ static int back_up(void *arg, char *const *args, int count UNUSED)
 
     if (!st && backup.part)
         report_backup(&backup);
+    else if (!st && isatty(STDERR_FILENO)) /* A nightly job stays silent. */
+        output_note(NO_OBJECTS);
     else if (st && interrupt_seen() && backup.part && !backup.topology.map)
         output_error(
             "interrupted; %s is incomplete. Run the command again within two minutes to resume",
@@ -449,11 +453,6 @@ static int back_up(void *arg, char *const *args, int count UNUSED)
                      backup.part ? backup.part : backup.file);
     else if (st == ST_NO_MEMORY && !backup.reported)
         output_error("%s", status_text(st));
-
-    (void)fflush(stdout); /* The note follows the result. backup_run() reports a failure. */
-    if (!st)
-        output_note("This backup has only the index, and no objects. To back up the objects, use "
-                    "'larder offsite'.");
 
     backup_release(&backup);
     return st ? EXIT_FAILED : EXIT_OK;
