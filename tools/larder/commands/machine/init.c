@@ -181,7 +181,7 @@ static bool check_unused(const struct job *job)
     if (access(SERVICE_STATE_FILE, F_OK) == 0)
         output_error("this machine has had a store, whose disks are missing. Mount them, and start "
                      "the service. To create a new, empty store instead, delete " SERVICE_STATE_FILE
-                     ", and run this command again");
+                     ", move any " SERVICE_SECRETS_DIR " away, and run this command again");
     else if (token.len)
         output_error("this machine is set up to join another store. Continue with 'larder join'. "
                      "To create a new store instead, delete %s",

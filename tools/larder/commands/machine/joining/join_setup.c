@@ -119,10 +119,11 @@ static void edit_conf(struct job *job, const struct contact *contact)
             conf_edit_add(text, "dir", job->paths[i]);
     }
 
-    /* A new machine keeps its secrets off the data disks, and a member keeps them where they are.
-     */
-    bool has_usual_dir =
-        !job->survey.members || strcmp(job->survey.members->secrets_at, SERVICE_SECRETS_DIR) == 0;
+    /* `larder join` keeps a new machine's secrets off its data disks. They stay where they were on
+     * a member, and on a machine that replaces all its disks and has recalled its own token. */
+    bool has_usual_dir = job->survey.members
+                             ? strcmp(job->survey.members->secrets_at, SERVICE_SECRETS_DIR) == 0
+                             : job->options.token || token->has_secrets_dir;
     if (has_usual_dir && !job->conf.options.settings[SETTING_SECRETS_DIR])
         conf_edit_set(text, "secrets-dir", SERVICE_SECRETS_DIR);
 
