@@ -205,12 +205,13 @@ bool join_set_up(struct job *job, const struct contact *contact, const struct bu
     if (!server_conf_read_token(&job->service, &old_token) || !service_stop(&job->service))
         return false;
 
+    /* systemd creates this directory only at the service's first start. It comes first,
+     * because it would belong to root if it were created as the parent of a data directory. */
+    if (access(SERVICE_STATE_DIR, F_OK) && !new_directory_create(&job->service, SERVICE_STATE_DIR))
+        return false;
     for (size_t i = 0; i < job->count && !is_member; i++)
         if (!new_directory_create(&job->service, job->paths[i]))
             return false;
-    /* systemd creates this directory only at the service's first start. */
-    if (access(SERVICE_STATE_DIR, F_OK) && !new_directory_create(&job->service, SERVICE_STATE_DIR))
-        return false;
 
     if (!install_secret(job, &contact->machine.token))
         return false;
