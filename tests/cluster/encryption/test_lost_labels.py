@@ -98,7 +98,7 @@ class LostLabels(CiphertextTest):
         self.assertEqual(label_of(repaired), "lost")
         self.assert_same_bytes(larder_decrypt(repaired).stdout_bytes, self.value)
 
-        self.rebuild_index(self.cluster, exit_status=1)
+        self.rebuild_index(self.cluster, "--allow-loss", exit_status=1)
         self.assert_refused(self.name)
         self.assertEqual(self.findings(), [("label", self.name)])
 

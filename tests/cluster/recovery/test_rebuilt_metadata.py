@@ -197,7 +197,7 @@ class LostAttributes(MetadataTest):
 
         # The file is empty during the rebuild. Unlike a change of its mode, this also has an effect on root.
         path.write_bytes(b"")
-        root, ann = self.rebuild_with_a_deny(store, exit_status=1)
+        root, ann = self.rebuild_with_a_deny(store, "--allow-loss", exit_status=1)
 
         path.write_bytes(b"value")
         self.patiently(lambda: root.get("/plain/k"), 200)
