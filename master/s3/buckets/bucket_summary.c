@@ -128,11 +128,11 @@ static void write_public(struct credentials *credentials, const struct bucket_se
     bool writes = !credentials;
     json_open_array(out, "public");
 
-    if (!restricted && policy_is_public(policy)) {
-        json_put_text(out, NULL, "policy");
-        writes |= policy_lets_everyone_write(policy);
-    } else if (!policy_is_public(policy) && policy_admits_everyone(policy)) {
-        json_put_text(out, NULL, "policy-addresses");
+    if (!restricted || !policy_is_public(policy)) {
+        if (policy_is_public(policy))
+            json_put_text(out, NULL, "policy");
+        if (policy_admits_networks(policy))
+            json_put_text(out, NULL, "policy-addresses");
         writes |= policy_lets_everyone_write(policy);
     }
 

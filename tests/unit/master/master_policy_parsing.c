@@ -244,6 +244,9 @@ START_TEST(a_policy_is_summarized_from_all_statements)
         {"a Deny, and an Allow for a private network",
          DENY(ANYONE EVERYTHING) ALLOW(ANYONE EVERYTHING FROM_PRIVATE_NETWORK),
          .admits_some_networks = true, .lets_write = true, .denies = true},
+        {"everyone reads, and a private network writes",
+         ALLOW(ANYONE TO("Get*") ON("*")) ALLOW(ANYONE EVERYTHING FROM_PRIVATE_NETWORK),
+         .is_public = true, .admits_some_networks = true, .lets_write = true},
         {"an Allow for one address",
          ALLOW(ANYONE EVERYTHING WHEN("'IpAddress':{'aws:SourceIp':'10.0.0.1'}," CREATES_OBJECT)),
          .admits_some_networks = true, .lets_write = true},
@@ -269,7 +272,7 @@ START_TEST(a_policy_is_summarized_from_all_statements)
 
         ck_row(policy != NULL);
         ck_row(policy_is_public(policy) == row->is_public);
-        ck_row(policy_admits_everyone(policy) == (row->is_public || row->admits_some_networks));
+        ck_row(policy_admits_networks(policy) == row->admits_some_networks);
         ck_row(policy_lets_everyone_write(policy) == row->lets_write);
         ck_row(policy_has_deny(policy) == row->denies);
         ck_row(policy_reads_object(policy, ACTION_GetObject) == row->reads_tags);
