@@ -62,6 +62,7 @@ def line_with(text, notes):
 
 # Without a cluster, the chart renders only if it need not generate a Secret.
 EXISTING_SECRETS = "existingSecret=a,tls.existingSecret=b,serviceMonitor.existingSecret=c"
+WITHOUT_CLUSTER = EXISTING_SECRETS + ",antiAffinity=required"
 MANY_FEATURES = ",".join([
     "pods=5",
     "ingress.enabled=true,ingress.host=s3.example,ingress.tlsSecret=public,ingress.className=nginx",
@@ -97,7 +98,7 @@ OIDC_DETAILS = ",".join([
 
 
 def helm_template(values, *options, exit_status=0):
-    return run_command("helm", "template", "shop", CHART, "--set", EXISTING_SECRETS, "--set", values,
+    return run_command("helm", "template", "shop", CHART, "--set", WITHOUT_CLUSTER, "--set", values,
                        *options, exit_status=exit_status)
 
 

@@ -103,7 +103,8 @@ class ChartTest(unittest.TestCase):
                            exit_status=exit_status)
 
     def render_without_cluster(self, values, exit_status=0):
-        return self.helm("template", "larder", CHART, "--set", values, exit_status=exit_status)
+        return self.helm("template", "larder", CHART, "--set", "antiAffinity=required", "--set", values,
+                         exit_status=exit_status)
 
     def render_with_cluster(self, objects, values="pods=3"):
         self.server.documents = documents_of(objects)
@@ -122,6 +123,12 @@ class ChartTest(unittest.TestCase):
                 refusal = self.render_without_cluster(values, exit_status=1)
 
                 self.assertIn(f"Name your own Secret in {setting};", refusal.stderr)
+
+    def test_without_a_cluster_the_placement_of_several_pods_must_be_chosen(self):
+        refusal = self.render_without_cluster(OWN_SECRETS + ",antiAffinity=", exit_status=1)
+
+        self.assertIn("Set antiAffinity to", refusal.stderr)
+        self.render_without_cluster(OWN_SECRETS + ",antiAffinity=,pods=1")
 
     def test_with_own_secrets_every_rendering_is_the_same(self):
         values = f"serviceMonitor.enabled=true,{OWN_SECRETS}"

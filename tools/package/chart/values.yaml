@@ -98,7 +98,8 @@ serviceMonitor:
   labels: {}
 
 # With "required", two pods never share a node. With "preferred", they do if there is no other way.
-# With "", a new store gets "required", and an existing store keeps its choice.
+# With "", a new store gets "required", and an existing store keeps its choice. Under `helm template` or
+# Argo CD, you must choose.
 antiAffinity: ""
 nodeSelector: {}
 tolerations: []

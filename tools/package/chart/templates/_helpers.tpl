@@ -60,6 +60,8 @@ rollback-check.yaml has that choice. An earlier chart has recorded none there, a
 {{- $claim := lookup "v1" "PersistentVolumeClaim" .Release.Namespace (print "data-" $name "-0") -}}
 {{- if .Values.antiAffinity -}}
 {{ .Values.antiAffinity }}
+{{- else if and (not (include "larder.hasCluster" .)) (gt (int .Values.pods) 1) -}}
+{{- fail "cannot tell whether the pods share nodes without access to the cluster, as under 'helm template' or Argo CD. Set antiAffinity to 'required' for a new store, or to 'preferred' if pods share nodes" -}}
 {{- else if $live -}}
 {{- $rules := dig "spec" "template" "spec" "affinity" "podAntiAffinity" dict $live -}}
 {{ hasKey $rules "requiredDuringSchedulingIgnoredDuringExecution" | ternary "required" "preferred" }}
