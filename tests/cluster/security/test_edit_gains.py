@@ -192,7 +192,8 @@ class Edits(GainsTest):
 
         with self.case("the group gets a wider policy", VIEWS_THROUGH_GROUP,
                        gains={"photos": ["read_versions"], "payroll": READONLY_POLICY_USES}):
-            self.edit("group add $NAME --policy readonly", reports=["ALL buckets: read, read versions"])
+            self.edit("group add $NAME --policy readonly --force",
+                      reports=["ALL buckets: read, read versions"])
 
         with self.case("leaving a group with a Deny", GROUP_HIDES_PAYROLL, gains={"payroll": ["read"]}):
             self.edit("group remove $NAME $NAME", reports=["payroll: read"])
@@ -355,7 +356,7 @@ class ReportsAndWarnings(GainsTest):
 
     def test_a_gain_is_named_before_anyone_can_use_it(self):
         disable_key = "add $NAME --update --status disabled"
-        widen_group = "group add $NAME --policy readonly"
+        widen_group = "group add $NAME --policy readonly --force"
 
         def check(title, *, setup, edit, reported_for):
             with self.subTest(title):
@@ -435,6 +436,18 @@ class ReportsAndWarnings(GainsTest):
 
         # A policy that keeps the access key in its bucket needs no --force.
         self.run_key("add $NAME --update --policy view")
+
+    def test_a_group_that_would_open_all_buckets_to_a_member_is_refused(self):
+        self.set_up_new_key(VIEWS_THROUGH_GROUP)
+        self.run_key("group add everything --policy readonly")
+        before = self.try_requests()
+
+        for edit in "group add everything $NAME", "group add $NAME --policy readonly":
+            with self.subTest(edit):
+                refusal = self.run_key(edit, exit_status=1)
+
+                self.assertRegex(refusal.stderr, "(?s)--force.*in ALL buckets: read")
+                self.assertEqual(self.try_requests(), before)
 
     def test_an_update_does_not_let_the_access_key_of_a_restore_delete(self):
         # The prefix /admin/offsite-restore marks the access key of `larder offsite token --restore`.

@@ -219,7 +219,7 @@ static bool parse_add_options(struct key_command *key)
 static bool parse_group_options(struct key_command *key)
 {
     if (key->permissions.count || key->prefixes.count || key->buckets.count || key->groups.count ||
-        key->parent || key->rotate || key->import_secret || key->expires || key->force)
+        key->parent || key->rotate || key->import_secret || key->expires)
         return key_command_refuse("a group has only members, --policy and --status");
     if (!parse_detail_options(key))
         return false;
@@ -336,7 +336,8 @@ static int run(struct key_command *key, char *const *args, int count)
         if (fault)
             return usage(fault);
     } else if (action == manage_groups) {
-        key->group = (struct key_group){args + 1, count - 1, &key->wanted, key->update, key->json};
+        key->group = (struct key_group){args + 1,    count - 1,  &key->wanted,
+                                        key->update, key->force, key->json};
     } else if (!arguments_check_count("larder key", count, expected, expected)) {
         return EXIT_TROUBLE;
     } else if (takes_file) {

@@ -106,6 +106,20 @@ static bool print(const struct key_group *command, const struct json *response, 
     return buf_ok(&out) && out.len;
 }
 
+static void explain_withheld(const char *name, const struct preview *preview, struct buf *why)
+{
+    buf_addf(why, "the group '%s' was not changed, because ", name);
+    if (preview->has_failed) {
+        buf_adds(why, "the master could not tell whether its members would stay limited to their "
+                      "buckets. Try again, or add --force");
+        return;
+    }
+
+    buf_adds(why, "a member would no longer be limited to its buckets. If you mean that, add "
+                  "--force. ");
+    preview_add_gains(why, preview);
+}
+
 /* Carries out 'group add' or 'group remove'. `exists` says whether the store has the group. */
 static bool change_group(struct client *client, const struct key_group *command, bool exists,
                          struct buf *why)
@@ -132,9 +146,16 @@ static bool change_group(struct client *client, const struct key_group *command,
         change.remove_members = users;
     }
 
+    /* A group's policies do not name the buckets that they open to its members. */
+    bool grants = change.add_members.count || change.has_policies;
     SCOPED_PREVIEW preview = {0};
+    if (grants && !command->force)
+        preview.withhold = WITHHOLD_IF_LIMIT_DROPS;
+
     struct accounts_call call = {.retries = true, .preview = &preview};
     SCOPED_JSON *result = groups_change(client, &change, &call, why);
+    if (preview.was_withheld)
+        explain_withheld(change.name, &preview, why);
     if (!result)
         return false;
 

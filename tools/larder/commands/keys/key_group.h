@@ -14,7 +14,7 @@ struct key_group {
     char *const *args; /* The words after "group". */
     int count;
     struct account_text *wanted; /* --status and --policy, whose list is split in place. */
-    bool update, json;
+    bool update, force, json;
 };
 
 /* Returns NULL, or what is wrong with the command line. */
