@@ -425,7 +425,7 @@ static void add_disk(struct buf *out, const struct listed_disk *disk)
 
 static void add_volume_summary(struct buf *out, const struct listed_volume *volume)
 {
-    const char *dir = volume->dir, *zone = volume->zoning.zone;
+    const char *dir = volume->dir, *zone = listed_volume_zone(volume);
     const char *name = volume_shown_name(volume->name, volume->address);
     html(out, "<summary><b>$t <small class=volume>$t", *dir ? dir : name, *dir ? name : "");
     if (*zone)
