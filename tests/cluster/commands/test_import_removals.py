@@ -7,6 +7,7 @@ named rows of its summary, and returns the output. No bucket has versioning.
 
 import json
 
+from client_keys import sse_c_headers
 from imported_users import policy, statement
 from importing import ImportTest
 from s3 import endpoint_of, with_endpoint
@@ -76,6 +77,19 @@ class Removals(ImportTest, ShardedS3Test):
         self.run_import(url=corrupting_relay, status=1, copied=1, errors=1)
 
         self.run_import(copied=1)
+
+    def test_an_object_that_no_import_can_copy_does_not_revive_deleted_ones(self):
+        self.start_destination()
+        self.source = endpoint_of(self.new_cluster(**with_endpoint("--client-keys", volumes=1)).master)
+        self.put_at_source("/docs")
+        self.put_at_source("/docs/deleted", b"old")
+        self.put_at_source("/docs/encrypted", b"secret", sse_c_headers())
+        self.run_import(status=1, copied=1)
+        self.expect(self.s3.delete("/docs/deleted"), 204)
+
+        self.run_import(status=1, copied=0, kept=1)
+
+        self.expect(self.s3.head("/docs/deleted"), 404)
 
     def test_a_deleted_bucket_stays_deleted_even_if_the_source_has_moved(self):
         self.start_destination()

@@ -467,6 +467,20 @@ static uint64_t count_doubts(const struct import *import)
     return import->counts[COUNT_ERRORS] + import->counts[COUNT_DIFFERENT];
 }
 
+/* Returns how many of those objects a later import could still copy. */
+static uint64_t count_missed(const struct import *import)
+{
+    return count_doubts(import) - import->counts[COUNT_IMPOSSIBLE];
+}
+
+/* Notes that the bucket's import has finished, so that a later one recognizes deletions. */
+static void advance_record(struct import *import)
+{
+    import_record_set(&import->record, RECORD_NEWEST_MS, import->newest_ms);
+    if (!import->may_miss_objects)
+        import_record_set(&import->record, RECORD_HIDDEN_MS, import->newest_ms);
+}
+
 /* Compares the listings, and notes whether larder's bucket has data of its own. `own_objects` is
  * the result of count_own_objects() before the bucket's import. */
 static void compare_contents(struct import_job *job, uint64_t own_objects)
@@ -508,7 +522,7 @@ static void copy_bucket(struct import_job *job)
     }
 
     /* A finished import leaves a time in the record, even if the bucket is empty. */
-    uint64_t doubts = count_doubts(import), recorded_ms = import->record.fields[RECORD_NEWEST_MS];
+    uint64_t missed = count_missed(import), recorded_ms = import->record.fields[RECORD_NEWEST_MS];
     import->newest_ms = recorded_ms ? recorded_ms : 1;
 
     import->progress = progress_new_bytes(bucket, bytes);
@@ -524,8 +538,8 @@ static void copy_bucket(struct import_job *job)
 
     await_next_second(import);
     compare_contents(job, own_objects);
-    if (count_doubts(import) == doubts && !import->may_miss_objects && !import_is_stopping(import))
-        import_record_set(&import->record, RECORD_NEWEST_MS, import->newest_ms);
+    if (count_missed(import) == missed && !import_is_stopping(import))
+        advance_record(import);
 
     history_end(job);
     (void)import_settings(job, AFTER_OBJECTS);

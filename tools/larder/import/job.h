@@ -20,6 +20,7 @@ enum import_count {
     COUNT_DIFFERENT,
     COUNT_UNCHECKED_POLICIES,
     COUNT_ERRORS,
+    COUNT_IMPOSSIBLE, /* The errors about objects that no import can copy. */
     /* These count the copied objects that have lost something. */
     COUNT_NEW_TIME, /* This includes unchanged objects that an earlier import has copied. */
     COUNT_NEW_ETAG,

@@ -55,8 +55,9 @@ static struct remote *relate(struct pair *pair)
     /* Without versioning, a deletion leaves no trace. But an earlier import has copied every object
      * that its record covers. */
     bool is_absent = !copy->exists && !copy->has_delete_marker;
-    bool was_deleted =
-        is_absent && import_record_covers(&pair->order.job->import->record, original->modified_ms);
+    bool is_hidden = pair->entry->size == SIZE_UNLISTED;
+    bool was_deleted = is_absent && import_record_covers(&pair->order.job->import->record,
+                                                         original->modified_ms, is_hidden);
 
     pair->relation = CHANGED_IN_LARDER;
     if (!original->exists) {
@@ -526,6 +527,7 @@ static void persist(struct import_job *job, const struct import_page_entry *entr
         if (!should_retry && failed == &job->larder && pair.original.exists)
             should_retry = remote_should_retry(failed, &since_ms);
         if (!should_retry) {
+            job->import->counts[COUNT_IMPOSSIBLE] += pair.original.needs_key;
             (void)import_fail(job, action, entry->key, failed);
             return;
         }
@@ -540,6 +542,7 @@ void import_object(struct import_job *job, const struct import_page_entry *entry
     } else {
         const struct remote refusal = {
             .why = "a key must have 1 to 1,024 bytes and no NUL. Rename the object"};
+        job->import->counts[COUNT_IMPOSSIBLE]++;
         (void)import_fail(job, "copy the key that begins with", entry->key, &refusal);
     }
     progress_share_update(&job->share, entry->size);

@@ -22,10 +22,8 @@
 enum { SLOTS = 2, NUMBER_SIZE = 24, TAG_SIZE = 40, TIMEOUT_MS = 60 * 1000 };
 
 static const char *const names[RECORD_FIELDS] = {
-    [RECORD_NEWEST_MS] = "newest",
-    [RECORD_POLICY] = "policy",
-    [RECORD_LIFECYCLE] = "lifecycle",
-    [RECORD_NUMBER] = "number",
+    [RECORD_NEWEST_MS] = "newest",    [RECORD_HIDDEN_MS] = "hidden", [RECORD_POLICY] = "policy",
+    [RECORD_LIFECYCLE] = "lifecycle", [RECORD_NUMBER] = "number",
 };
 
 /* --- Rules --- */
@@ -36,9 +34,10 @@ void import_record_set(struct import_record *record, enum record_field field, ui
     record->fields[field] = value;
 }
 
-bool import_record_covers(const struct import_record *record, uint64_t modified_ms)
+bool import_record_covers(const struct import_record *record, uint64_t modified_ms, bool is_hidden)
 {
-    return modified_ms && modified_ms <= record->fields[RECORD_NEWEST_MS];
+    uint64_t newest_ms = record->fields[is_hidden ? RECORD_HIDDEN_MS : RECORD_NEWEST_MS];
+    return modified_ms && modified_ms <= newest_ms;
 }
 
 bool import_record_differs(const struct import_record *record, enum record_field setting,

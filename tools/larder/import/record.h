@@ -18,6 +18,7 @@ struct client;
 enum record_field {
     /* The time of the newest object that a finished import has seen, by the source's clock. */
     RECORD_NEWEST_MS,
+    RECORD_HIDDEN_MS, /* The same for an import that has also found all objects that MinIO hides. */
     /* The import_digest() of each setting, as an import has last left it. */
     RECORD_POLICY,
     RECORD_LIFECYCLE,
@@ -32,8 +33,10 @@ struct import_record {
 
 void import_record_set(struct import_record *record, enum record_field field, uint64_t value);
 
-/* Returns whether a finished import has seen every object of the source that is this old. */
-bool import_record_covers(const struct import_record *record, uint64_t modified_ms) MUST_CHECK;
+/* Returns whether a finished import has seen every object of the source that is this old, and that
+ * its listing hides or shows. */
+bool import_record_covers(const struct import_record *record, uint64_t modified_ms,
+                          bool is_hidden) MUST_CHECK;
 /* Returns whether a setting with this digest differs from what an import has left. */
 bool import_record_differs(const struct import_record *record, enum record_field setting,
                            uint64_t digest) MUST_CHECK;
