@@ -190,7 +190,7 @@ static const struct route routes[] = {
               "arrival code files md5 size time revival ")},
     {POST, PERMIT_ADMIN, ROUTE_ACKNOWLEDGE_LOSS, losses_acknowledge, ON_ADMIN("key ")},
     {POST, PERMIT_ADMIN, ROUTE_RECONCILE, reconcile_start,
-     ON_ADMIN("begin? end? renew? leave? verified ")},
+     ON_ADMIN("begin? end? renew? leave? trusted unverified ")},
     {POST, PERMIT_ADMIN, ROUTE_SETTINGS, settings_rpc_change, ON_ADMIN("hops clear? ")},
     {POST, PERMIT_ADMIN, ROUTE_SETTINGS_COPIES, .start = settings_rpc_copies},
     {POST, PERMIT_ADMIN, ROUTE_TAKE, .start = admin_take},
