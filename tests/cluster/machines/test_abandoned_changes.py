@@ -24,6 +24,11 @@ def is_checking(machine):
     return any(volume.get("unverified") for volume in machine.volumes())
 
 
+def set_aside(machine, key):
+    """Returns the key's files that the machine's disk has set aside."""
+    return list(machine.top.glob("a/volume/.larder/set-aside/*" + file_path(key)))
+
+
 @real_timeouts
 class AbandonedChanges(FailoverTest):
     def setUp(self):
@@ -101,7 +106,7 @@ class AbandonedChanges(FailoverTest):
         # The disks stay in use, and keep what the index contradicts in a separate directory.
         for machine in self.lost:
             self.assertEqual(list(machine.top.glob("a/volume.old-*")), [])
-            [kept] = machine.top.glob("a/volume/.larder/set-aside/*" + file_path("/never-seen"))
+            [kept] = set_aside(machine, "/never-seen")
             self.assertEqual(kept.read_bytes(), ABANDONED)
 
         # A rebuild changes nothing that clients have been reading.
@@ -138,3 +143,21 @@ class AbandonedChanges(FailoverTest):
         self.survivor.run_larder("repair", "--wait")
         self.survivor.run_larder("verify")
         self.assert_has_only_stored()
+
+    def test_a_backup_from_before_the_takeover_does_not_trust_them_either(self):
+        backup = self.survivor.root / "index.backup"
+        self.survivor.run_larder("backup", backup)
+        self.abandon_changes()
+        self.take_over()
+
+        self.lose_every_index()
+        self.start_lost_machines_without_quorum()
+        self.survivor.run_larder("restore", "--yes", "--allow-loss", backup)
+        self.survivor.start("a")
+        repair = self.survivor.run_larder("verify", "--repair", exit_status=1)
+        self.assertIn("/never-seen: left out", repair.stderr)
+        self.assert_has_only_stored()
+
+        # The restored index has learned that the disks need a check.
+        wait_for("the abandoned upload is set aside", partial(set_aside, self.lost[0], "/never-seen"),
+                 every=0.1)

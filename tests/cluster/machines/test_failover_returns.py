@@ -102,7 +102,8 @@ class Returns(FailoverTest):
                  lambda: "unreferenced" in third.run_larder("scrub", "--wait", exit_status=ANY).stdout,
                  every=0.1)
         for machine in (first, second):
-            files = list(machine.top.glob("a/volume*/**" + file_path(last_key)))  # It may have been set aside.
+            # The file, or its whole volume, may have been set aside.
+            files = list(machine.top.glob("a/volume*/**" + file_path(last_key)))
             self.assertTrue(files, machine.host)
 
     @real_timeouts
