@@ -73,6 +73,7 @@ class TakeOver(JobsTest):
                 ssh store3 {STOP}
 
                 # The status advises starting the machines, or a takeover.
+                await_status 'larder take-over'  # A leader needs a moment to notice that it has no quorum.
                 await_status 'no quorum'
                 await_status 'systemctl start larder-server'
                 status_lacks --down-after
