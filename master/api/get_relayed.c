@@ -5,6 +5,7 @@
 #include <inttypes.h>
 #include <stdlib.h>
 #include <string.h>
+#include <strings.h>
 
 #include "common/encryption/cipher_label.h"
 #include "common/format/objects/properties.h"
@@ -32,36 +33,69 @@ struct relayed_get {
     struct worker *worker;
     struct http_request *req;
     struct key key;
+    bool needs_redirect; /* The object has turned out not to need relaying. */
 };
 
-/* Returns whether a browser's player asks, and would be redirected to a URL with a ticket. A player
- * keeps using that URL after the ticket has expired, and then follows no further redirect. */
-static bool would_outlast_ticket(const struct config *config, const struct http_request *req)
+enum relaying { RELAY_NOTHING, RELAY_MEDIA, RELAY_ANYTHING };
+
+/* A browser's player keeps using the URL to which it was redirected after its ticket has expired,
+ * and then follows no further redirect. A tab gets a player too if the object is audio or video. */
+static enum relaying relaying_for_browser(const struct http_request *req)
 {
-    const char *destination = config->secret ? http_request_header(req, "Sec-Fetch-Dest") : NULL;
-    return destination && (!strcmp(destination, "video") || !strcmp(destination, "audio"));
+    const char *destination = http_request_header(req, "Sec-Fetch-Dest");
+    if (!destination)
+        return RELAY_NOTHING;
+    if (!strcmp(destination, "video") || !strcmp(destination, "audio"))
+        return RELAY_ANYTHING;
+
+    bool is_page = !strcmp(destination, "document") || !strcmp(destination, "iframe");
+    return is_page ? RELAY_MEDIA : RELAY_NOTHING;
 }
 
 /* A cross-origin request is always relayed, because after a redirect the browser would also need
  * CORS permission from the volume server. So is a read by version. */
+static enum relaying relaying_of(const struct config *config, const struct http_request *req)
+{
+    if (http_request_has(req, "relay") || version_of(req).kind || cors_origin(config, req))
+        return RELAY_ANYTHING;
+    if (http_request_has(req, "redirect") || http_request_has(req, "avoid"))
+        return RELAY_NOTHING;
+    if (config->relay)
+        return RELAY_ANYTHING;
+    return config->secret ? relaying_for_browser(req) : RELAY_NOTHING;
+}
+
 bool relay_is_wanted(const struct config *config, const struct http_request *req)
 {
-    bool by_default = (config->relay || would_outlast_ticket(config, req)) &&
-                      !http_request_has(req, "redirect") && !http_request_has(req, "avoid");
-    return by_default || http_request_has(req, "relay") || version_of(req).kind ||
-           cors_origin(config, req);
+    return relaying_of(config, req) != RELAY_NOTHING;
+}
+
+static bool is_media(const struct meta *meta)
+{
+    size_t len;
+    const char *type = stored_headers_find(meta->headers, "Content-Type", &len);
+    return type && (!strncasecmp(type, "audio/", strlen("audio/")) ||
+                    !strncasecmp(type, "video/", strlen("video/")));
 }
 
 /* A HEAD may describe an encrypted object, but a GET cannot read it. */
-static enum status refuse_encrypted(void *arg, const struct stored *object,
-                                    struct conditions *conditions UNUSED)
+static enum status refuse_encrypted(struct http_request *req, const struct stored *object)
 {
-    struct http_request *req = ((struct relayed_get *)arg)->req;
     if (!meta_is_encrypted(&object->meta))
         return ST_OK;
 
     http_reply_headerf(req, HEADER_ENCRYPTED_SIZE, "%" PRIu64, object->meta.stored_size);
     return http_request_method(req) == HTTP_HEAD ? ST_OK : ST_NEEDS_KEY;
+}
+
+/* Ends the relaying of an object that is not to be relayed, or cannot be. */
+static enum status check_object(void *arg, const struct stored *object,
+                                struct conditions *conditions UNUSED)
+{
+    struct relayed_get *get = arg;
+    get->needs_redirect = relaying_of(get->worker->master->config, get->req) == RELAY_MEDIA &&
+                          !is_media(&object->meta);
+    return get->needs_redirect ? ST_CONDITION : refuse_encrypted(get->req, object);
 }
 
 /* The native API accepts no encryption key. */
@@ -96,7 +130,9 @@ static void finished(void *arg, enum status st, const struct stored *object)
             get->req, (struct version_result){.id = stored_version(object), .is_marker = true});
 
     /* get_start() redirects the client to --fallback if the key is missing. */
-    if (st == ST_NOT_FOUND && !object->version.kind && get->worker->master->config->fallback_url[0])
+    bool has_fallback =
+        st == ST_NOT_FOUND && !object->version.kind && get->worker->master->config->fallback_url[0];
+    if (has_fallback || get->needs_redirect)
         route_by_key(get->worker, get->req, &get->key, get_start);
     else if (st == ST_UNAVAILABLE)
         http_reply_status(get->req, st, stored_why_unavailable(object));
@@ -107,7 +143,7 @@ static void finished(void *arg, enum status st, const struct stored *object)
 
 void get_relayed(struct worker *worker, struct http_request *req, const struct key *key)
 {
-    static const struct relay_endpoint endpoint = {.narrow = refuse_encrypted,
+    static const struct relay_endpoint endpoint = {.narrow = check_object,
                                                    .key = no_key,
                                                    .add_headers = add_headers,
                                                    .done = finished,
@@ -120,6 +156,6 @@ void get_relayed(struct worker *worker, struct http_request *req, const struct k
         return;
     }
 
-    *get = (struct relayed_get){worker, req, *key};
+    *get = (struct relayed_get){.worker = worker, .req = req, .key = *key};
     relay_start_eager(worker, req, key, version_of(req), &endpoint, get);
 }

@@ -260,14 +260,22 @@ class StoreTest(ClusterTest):
         self.assert_forbidden(response, saying=b"expired")
 
     def test_a_browsers_player_gets_no_ticket_that_could_expire(self):
-        self.expect(request_as(self.cluster, "root", "PUT", "/public/song", b"value"), 201)
+        for key, content_type in {"/public/film": "video/mp4", "/public/page": "text/html"}.items():
+            headers = {**basic("root:pw"), "Content-Type": content_type}
+            self.expect(fetch("PUT", self.cluster.url + key, b"value", headers), 201)
 
-        for destination, status in {"video": 200, "audio": 200, "image": 302}.items():
-            with self.subTest(destination):
+        # Each row has the key, what the browser loads it for, and the status.
+        rows = [("/public/film", "video", 200),
+                ("/public/film", "audio", 200),
+                ("/public/film", "document", 200),
+                ("/public/film", "empty", 302),
+                ("/public/page", "document", 302),
+                ("/public/missing", "document", 404)]
+        for key, destination, status in rows:
+            with self.subTest(key=key, destination=destination):
                 headers = {"Sec-Fetch-Dest": destination}
-                response = fetch("GET", self.cluster.url + "/public/song", None, headers, follow=False)
 
-                self.expect(response, status)
+                self.expect(fetch("GET", self.cluster.url + key, None, headers, follow=False), status)
 
     def test_an_altered_ticket_is_refused(self):
         url = replica_url_with_ticket(self.cluster, self.put_new_object(), method="HEAD")
