@@ -214,8 +214,9 @@ enum object_lookup target_find_folder(struct client *client, const struct key *k
 
 void target_refuse_folder(const char *typed)
 {
-    output_file_error("cannot store an object as", typed,
-                      "a bucket or folder has that name. To store objects in it, name it last, and "
-                      "end its name with '/'. Add --raw if you want an object beside it");
+    output_file_error(
+        "cannot store an object as", typed,
+        "a bucket or folder has that name. To store objects in it, end its name with '/', "
+        "and give it as the last argument. Add --raw if you want an object beside it");
     target_explain_raw(typed);
 }
