@@ -132,7 +132,7 @@ class Reopen(SecretsTest):
                 systemctl restart larder-server
                 await 'grep "Record it outside this machine" {SERVER_LOG}'""")),
             on("store1", await_new_copy("""
-                larder key add owner --rotate
+                says 'Record it outside' larder key add owner --rotate
                 await '[ $(secret_key_of owner) != an-edited-password ]'
                 secret_key_of owner >~/recorded""")))
 
@@ -193,3 +193,60 @@ class Reopen(SecretsTest):
                 [ $(cat {PASSWORD}) = $(secret_key_of owner third-keys) ]
                 {REINSTALL}
                 refuses {WRONG_PASSWORD} {INIT} <~/recorded"""))
+
+    def test_a_removed_root_access_key_does_not_bring_its_leaked_password_back(self):
+        self.run_isolated(
+            self.used_store(),
+            on("store1", f"""
+                cp /mnt/disk2/larder/secrets.enc ~/copy
+                larder key add owner --rotate
+                await '! cmp ~/copy /mnt/disk2/larder/secrets.enc'
+                cp /mnt/disk2/larder/secrets.enc ~/copy
+
+                # The service follows the store's access keys in order.
+                larder key add successor --permissions admin,keys
+                larder key remove owner
+                larder key add later --bucket photos
+                await 'grep ^later $SECURITY/credentials'
+                systemctl stop larder-server
+
+                cmp ~/copy /mnt/disk2/larder/secrets.enc"""))
+
+    def test_the_copy_follows_the_password_beside_the_operators_credentials_file(self):
+        self.run_isolated(
+            self.new_machine("store1", disks=2),
+            on("store1", f"""
+                {INIT}
+                echo 'filed a-secret-key read' | install -g larder -m 640 /dev/stdin /etc/larder/keys
+                larder config set --yes credentials /etc/larder/keys
+                cp {PASSWORD} ~/former
+
+                says 'Record the new root password' {REPLACE} new-keys
+                cp {PASSWORD} ~/recorded
+
+                systemctl stop larder-server
+                rm -r /var/lib/larder/secrets {PASSWORD}
+                refuses {WRONG_PASSWORD} {INIT} <~/former
+                {REOPEN}"""))
+
+    def test_a_machine_that_has_joined_gets_a_copy_when_it_is_left_alone(self):
+        self.run_isolated(
+            self.used_store(),
+            self.new_machine("store2", disks=2),
+            self.new_machine("store3", disks=2),
+            on("store2", "ssh store1 larder token | larder join /mnt/disk[12]"),
+            on("store3", "ssh store1 larder token | larder join /mnt/disk[12]"),
+            on("store2", """
+                ssh store1 cat recorded >~/recorded
+                ssh store1 cat users >~/users
+                test ! -e /mnt/disk2/larder/secrets.enc"""),
+
+            # The first machine reopens its disks as a member of the cluster.
+            on("store1", f"{REINSTALL}\n{REOPEN}\n{STORE_IS_COMPLETE}"),
+
+            # The masters restart after each of these changes.
+            on("store2", "larder config set --yes replicas 2"),
+            on("store1", "await 'larder retire --yes store1' && systemctl stop larder-server"),
+            on("store3", "await 'larder retire --yes store3' && systemctl stop larder-server"),
+            on("store2", "await 'test -e /mnt/disk2/larder/secrets.enc'"),
+            on("store2", f"{REINSTALL}\n{REOPEN}\n{STORE_IS_COMPLETE.replace('store1', 'store2')}"))

@@ -236,7 +236,7 @@ static void advise_on_secrets(void)
 {
     struct membership *members = read_service_record();
     if (members)
-        secrets_advise_moving(members);
+        secrets_advise(members);
     membership_free(members);
 }
 

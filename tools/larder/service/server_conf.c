@@ -9,6 +9,7 @@
 #include "tools/larder/files/edited_file.h"
 #include "tools/larder/server/processes/child.h"
 #include "tools/larder/server/settings/table.h"
+#include "tools/larder/service/conf_edit.h"
 #include "tools/larder/terminal/output.h"
 
 enum { DEFAULT_PORT = 3000, LISTED = 11, SPECS = LISTED + SETTINGS };
@@ -92,6 +93,15 @@ bool server_conf_write_secret(const struct service *service, const char *path,
                  "machine, and run the command again",
                  path);
     return false;
+}
+
+bool server_conf_install_secret(const struct service *service, struct buf *text,
+                                const struct buf *secret)
+{
+    SCOPED_BUF path = BUF_INIT;
+    buf_addf(&path, "%s/secret", buf_text(&service->config_dir));
+    conf_edit_set(text, "secret", buf_text(&path));
+    return write_file(service, &path, secret);
 }
 
 void server_conf_find_password(const struct service *service, struct buf *path)

@@ -41,6 +41,9 @@ bool server_conf_write_token(const struct service *service, const struct buf *to
  * may come from a false record, so any other path is refused. */
 bool server_conf_write_secret(const struct service *service, const char *path,
                               const struct buf *secret) MUST_CHECK;
+/* Writes that file, and names it in the line `secret` of `text`. */
+bool server_conf_install_secret(const struct service *service, struct buf *text,
+                                const struct buf *secret) MUST_CHECK;
 
 /* Appends the path of the file root-password beside server.conf. */
 void server_conf_find_password(const struct service *service, struct buf *path);

@@ -24,7 +24,7 @@ enum { PASSWORD_SIZE = 1024, POLL_MS = 200, PATIENCE_MS = 2 * 60 * 1000 };
 
 bool reopen_is_possible(const struct disk_survey *survey)
 {
-    return survey->members && !survey->members->joined && survey->members->secrets_at[0] &&
+    return survey->members && survey->members->secrets_at[0] &&
            disk_survey_find_file(survey, COPY_FILE);
 }
 
@@ -107,7 +107,8 @@ static const char *find_secret_file(const struct job *job, const struct membersh
     return line ? line : members->settings[SETTING_SECRET];
 }
 
-/* Writes that file, unless it is still there. It may then have a secret that no start has used. */
+/* Replaces that file, unless it is still there. It may then have a secret that no start has used.
+ */
 static bool restore_secret_file(struct job *job, const struct reopening *reopening)
 {
     const struct membership *members = reopening->survey.members;
@@ -119,11 +120,8 @@ static bool restore_secret_file(struct job *job, const struct reopening *reopeni
         !revocations_have(&members->revoked, &secret))
         return true;
 
-    if (!server_conf_write_secret(&job->service, path, &reopening->copy.token.secret))
-        return false;
-    if (!job->conf.options.settings[SETTING_SECRET])
-        conf_edit_set(&job->conf.text, "secret", path);
-    return true;
+    return server_conf_install_secret(&job->service, &job->conf.text,
+                                      &reopening->copy.token.secret);
 }
 
 /* Fills the secrets directory as a backup would. The token comes last, because a start takes it as

@@ -32,6 +32,7 @@
 #include "tools/larder/commands/machine/store_steps.h"
 #include "tools/larder/offsite/config.h"
 #include "tools/larder/server/files.h"
+#include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/processes/child.h"
 #include "tools/larder/server/security/security.h"
 #include "tools/larder/service/conf_edit.h"
@@ -118,12 +119,29 @@ static bool has_separate_disk(const struct membership *members)
     return false;
 }
 
-void secrets_advise_moving(const struct membership *members)
+static bool has_encrypted_copy(const struct membership *members)
 {
-    if (members->secured && !members->secrets_at[0] && has_separate_disk(members))
+    for (size_t i = 0; i < members->disk_count; i++) {
+        SCOPED_BUF file = BUF_INIT;
+        if (secrets_copy_read(&members->disks[i], COPY_FILE, &file))
+            return true;
+    }
+    return false;
+}
+
+void secrets_advise(const struct membership *members)
+{
+    if (!members->secured || !has_separate_disk(members))
+        return;
+
+    if (!members->secrets_at[0])
         output_error("this machine's data disks have the store's secrets, so a disk that leaves "
                      "your hands opens the store. To move them, run 'larder config set "
                      "secrets-dir " SERVICE_SECRETS_DIR "'; see larder-secrets(7)");
+    else if (!addresses_has_other_volumes(members) && !has_encrypted_copy(members))
+        output_error("the store's secrets are only in %s, so you need a backup of that directory "
+                     "if the system disk fails; see larder-secrets(7), 'Back up the secrets'",
+                     members->secrets_at);
 }
 
 /* --- Checks --- */

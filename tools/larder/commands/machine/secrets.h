@@ -15,7 +15,8 @@ bool secrets_check_same_everywhere(struct job *job) MUST_CHECK;
 /* Prints a warning if the command uses the service's store, and this machine has begun to replace
  * the secrets but has not finished. */
 void secrets_warn_if_unfinished(void);
-/* Advises a secrets directory if this record of the service has its secrets on the data disks. */
-void secrets_advise_moving(const struct membership *members);
+/* Prints advice if the service with this record has its secrets on the data disks, or has their
+ * only copy on its system disk. */
+void secrets_advise(const struct membership *members);
 
 #endif

@@ -158,6 +158,8 @@ void access_keys_sync(struct machine *machine)
 
     SCOPED_JSON *state = master_client_get(machine, ROUTE_ACCOUNTS "?revision");
     uint64_t revision = (uint64_t)json_int(json_member(state, "revision"), 0);
+    if (state)
+        keys->latest_revision = revision;
     if (revision && !json_bool(json_member(state, "needs_previous_secret"), true))
         forget_secret(machine);
 

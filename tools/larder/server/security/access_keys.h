@@ -23,6 +23,7 @@ struct access_keys {
     struct buf seen;             /* The file's content at the last call. */
     struct buf synced;           /* Its content after the last exchange with the store. */
     uint64_t revision;           /* The store's revision after that exchange. */
+    uint64_t latest_revision;    /* Its revision when it last responded. */
     uint64_t retry_ms;           /* No exchange is attempted before this time. */
     uint64_t failing_since_ms;   /* When the exchanges began to fail, or 0. */
     bool has_reported;           /* The present failure has been printed. */

@@ -9,6 +9,7 @@
 #include "tools/larder/server/disks/directories.h"
 #include "tools/larder/server/failover/role.h"
 #include "tools/larder/server/files.h"
+#include "tools/larder/server/network/addresses.h"
 #include "tools/larder/server/security/secrets_copy.h"
 #include "tools/larder/terminal/output.h"
 
@@ -18,27 +19,62 @@ bool copy_keeper_is_wanted(const struct copy_facts *facts)
 {
     if (!facts->has_secrets_dir)
         return false;
-    if (facts->has_copy)
+    if (facts->has_copy || facts->is_left_alone)
         return true;
     return !facts->can_join_again && facts->has_password_file &&
            (facts->is_moving || facts->has_new_root_key);
 }
 
-/* Takes the root access key from the mirror, or else from the options. */
+/* Returns whether the machine has joined, but no other is left through which it could join again.
+ */
+static bool is_left_alone(const struct membership *members)
+{
+    return members->joined && members->volumes.count && !addresses_has_other_volumes(members);
+}
+
+static bool has_secrets_dir(const struct machine *machine)
+{
+    return machine->members->secured && machine->secrets.path[0];
+}
+
+static bool has_own_credentials(const struct machine *machine)
+{
+    return machine->members->settings[SETTING_CREDENTIALS][0];
+}
+
+/* Returns the revision of the accounts that read_accounts() would get. */
+static uint64_t accounts_revision(const struct machine *machine)
+{
+    const struct access_keys *keys = &machine->access_keys;
+    return has_own_credentials(machine) ? keys->latest_revision : keys->revision;
+}
+
+/* Reads the store's accounts, as far as the machine knows them. The operator's own credentials file
+ * lacks the root access key, so the store is asked instead. Returns false if that fails. */
+static bool read_accounts(struct machine *machine, struct buf *accounts)
+{
+    SCOPED_BUF why = BUF_INIT;
+    if (has_own_credentials(machine))
+        return access_keys_merge(machine, accounts, &why);
+    if (!machine->access_keys.has_synced)
+        return durable_read(AT_FDCWD, machine->paths.credentials, accounts) == ST_OK;
+
+    buf_assign(accounts, &machine->access_keys.synced);
+    return true;
+}
+
+/* Takes the root access key from the accounts. If they lack it, the copy keeps its password,
+ * because the given one may have leaked. That is used only until the store can be asked. */
 static void find_root_key(struct machine *machine)
 {
     struct copy_keeper *keeper = &machine->copy_keeper;
     const struct root_key *given = &machine->root_key;
     SCOPED_BUF accounts = BUF_INIT;
-    if (machine->access_keys.has_synced)
-        buf_assign(&accounts, &machine->access_keys.synced);
-    else if (durable_read(AT_FDCWD, machine->paths.credentials, &accounts))
-        buf_clear(&accounts);
 
-    keeper->revision = machine->access_keys.revision;
-    if (root_key_find(&accounts, given->name, &keeper->root_user, &keeper->root_password))
-        return;
-    if (given->name) {
+    if (read_accounts(machine, &accounts)) {
+        keeper->revision = accounts_revision(machine);
+        (void)!root_key_find(&accounts, given->name, &keeper->root_user, &keeper->root_password);
+    } else if (given->name && !machine->access_keys.has_synced) {
         buf_clear(&keeper->root_user);
         buf_adds(&keeper->root_user, given->name);
         buf_assign(&keeper->root_password, &given->secret);
@@ -132,7 +168,8 @@ void copy_keeper_begin(struct machine *machine)
 {
     const struct membership *members = machine->members;
     struct copy_keeper *keeper = &machine->copy_keeper;
-    struct copy_facts facts = {.has_secrets_dir = members->secured && machine->secrets.path[0],
+    struct copy_facts facts = {.has_secrets_dir = has_secrets_dir(machine),
+                               .is_left_alone = is_left_alone(members),
                                .can_join_again = members->joined || machine->options->peers.count,
                                .has_password_file = machine->options->root_password_file != NULL,
                                .is_moving = !members->secrets_at[0],
@@ -164,6 +201,9 @@ void copy_keeper_begin(struct machine *machine)
 void copy_keeper_refresh(struct machine *machine)
 {
     struct copy_keeper *keeper = &machine->copy_keeper;
+    keeper->is_on |= copy_keeper_is_wanted(
+        &(struct copy_facts){.has_secrets_dir = has_secrets_dir(machine),
+                             .is_left_alone = is_left_alone(machine->members)});
 
     /* Until the store has accepted or refused the given password, that may be a revoked one. */
     bool is_settled = machine->access_keys.has_synced &&
@@ -171,9 +211,9 @@ void copy_keeper_refresh(struct machine *machine)
     if (!keeper->is_on || !is_settled || loop_now_ms() < keeper->retry_ms)
         return;
 
-    if (!keeper->root_password.len || keeper->revision != machine->access_keys.revision)
+    if (keeper->revision != accounts_revision(machine))
         find_root_key(machine);
-    if (!keeper->root_password.len)
+    if (!keeper->root_password.len || keeper->revision != accounts_revision(machine))
         return;
 
     SCOPED_BUF content = BUF_INIT;

@@ -28,12 +28,13 @@ struct copy_facts {
     bool has_secrets_dir;
     bool has_copy;          /* One of the disks has a copy. */
     bool can_join_again;    /* The machine has joined, or has --machines. */
+    bool is_left_alone;     /* It has joined, but is now the store's only machine. */
     bool has_password_file; /* `larder init` cannot restore a password that is in a variable. */
     bool is_moving;         /* This start is the first with a secrets directory. */
     bool has_new_root_key;  /* The last start had no root access key, or had another. */
 };
 
-/* Only a change by the operator begins a copy, and an upgrade never does. */
+/* A copy begins with a change by the operator, or when the other machines are gone. */
 bool copy_keeper_is_wanted(const struct copy_facts *facts) MUST_CHECK;
 
 /* Writes the copy to each disk that lacks the present cluster secret. Call it when the secrets are

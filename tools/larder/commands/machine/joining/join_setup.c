@@ -189,10 +189,7 @@ static bool install_secret(struct job *job, const struct token *token)
     if (!needs_secret(job, token))
         return true;
 
-    SCOPED_BUF path = BUF_INIT;
-    buf_addf(&path, "%s/secret", buf_text(&job->service.config_dir));
-    conf_edit_set(&job->conf.text, "secret", buf_text(&path));
-    return server_conf_write_secret(&job->service, buf_text(&path), &token->secret);
+    return server_conf_install_secret(&job->service, &job->conf.text, &token->secret);
 }
 
 bool join_set_up(struct job *job, const struct contact *contact, const struct buf *token)
