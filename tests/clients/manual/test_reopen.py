@@ -197,7 +197,7 @@ class Reopen(SecretsTest):
     def test_a_removed_root_access_key_does_not_bring_its_leaked_password_back(self):
         self.run_isolated(
             self.used_store(),
-            on("store1", f"""
+            on("store1", """
                 cp /mnt/disk2/larder/secrets.enc ~/copy
                 larder key add owner --rotate
                 await '! cmp ~/copy /mnt/disk2/larder/secrets.enc'
@@ -234,8 +234,8 @@ class Reopen(SecretsTest):
             self.used_store(),
             self.new_machine("store2", disks=2),
             self.new_machine("store3", disks=2),
-            on("store2", "ssh store1 larder token | larder join /mnt/disk[12]"),
-            on("store3", "ssh store1 larder token | larder join /mnt/disk[12]"),
+            on("store2", "ssh store1 larder token | larder join /mnt/disk{1,2}/larder"),
+            on("store3", "ssh store1 larder token | larder join /mnt/disk{1,2}/larder"),
             on("store2", """
                 ssh store1 cat recorded >~/recorded
                 ssh store1 cat users >~/users
