@@ -96,7 +96,7 @@ void health_of_issuer(const struct master *master, struct health *health);
 void health_of_certificates(struct master *master, struct health *health);
 /* Adds findings if the hours of --wake-hours are too few, or differ between the servers. */
 void health_of_wake_hours(struct master *master, struct health *health);
-/* Adds findings for returned volumes that need `larder verify --repair`, and for the files that the
+/* Adds findings for returned volumes that are being checked, and for the files that the
  * machines of `roster` have set aside. The roster may be NULL. */
 void health_of_returns(struct master *master, const struct roster *roster, struct health *health);
 /* Adds a finding if a volume lacks --encrypted-disks although encryption is expected. */

@@ -188,8 +188,8 @@ static enum status describe_staged(struct put *put)
 bool put_should_stage(const struct put *put)
 {
     const struct record *rec = &put->edit.rec;
-    if (rec->state != KEY_UNLINKED || rec->has_tombstone || put_is_versioned(put) || put->large_tags ||
-        (put->op.original && put->op.original->unlinked) ||
+    if (rec->state != KEY_UNLINKED || rec->has_tombstone || put_is_versioned(put) ||
+        put->large_tags || (put->op.original && put->op.original->unlinked) ||
         sidecar_occupies_generation_0(put->edit.worker->master, &put->edit.key))
         return false;
 

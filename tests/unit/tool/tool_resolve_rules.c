@@ -453,6 +453,8 @@ static const struct row {
 
     /* Volumes that have missed a takeover */
     {"an abandoned overwrite does not win", .files = "5 A a b, 7 B c", .unverified = "c",
+     .record = "live 5 A a b", .notes = "abandoned"},
+    {"an older version is left out silently", .files = "5 A a b, 3 B c", .unverified = "c",
      .record = "live 5 A a b"},
     {"an abandoned majority does not win", .files = "0 A a, 0 B b c", .unverified = "bc",
      .record = "live 0 A a, few", .notes = "abandoned"},
@@ -461,7 +463,8 @@ static const struct row {
     {"an abandoned UNLINK hides nothing", .files = "5 A a, 5 A c unlinked", .unverified = "c",
      .record = "live 5 A a c"},
     {"an abandoned upload undoes no deletion", .files = "7 B c, 5 A c, tombstone 5 a",
-     .unverified = "c", .record = "deleted, tombstone 5, garbage 5 c, holder a"},
+     .unverified = "c", .record = "deleted, tombstone 5, garbage 5 c, holder a",
+     .notes = "abandoned"},
     {"an abandoned key does not appear", .files = "0 A c", .unverified = "c", .record = "absent",
      .notes = "abandoned"},
     {"two unverified volumes may have both replicas", .files = "0 A c d", .unverified = "cd",
@@ -474,6 +477,8 @@ static const struct row {
      .record = "live 7 B c, few, garbage 5 a b"},
     {"an earlier index confirms its version", .files = "5 A c d, 7 B c d", .unverified = "cd",
      .known = "live 5 A c d", .record = "live 5 A c d", .notes = "same abandoned"},
+    {"a backup's replaced version disproves nothing", .files = "7 B c d", .unverified = "cd",
+     .known = "live 5 A c d", .record = "live 7 B c d", .notes = "overwritten"},
 };
 
 /*

@@ -342,7 +342,7 @@ static void name_abandoned(const struct key *home)
 {
     SCOPED_BUF name = BUF_INIT;
     history_full_name(&name, home);
-    output_error("%s: left out, because only disks that missed a takeover have it; see "
+    output_error("%s: left out a version, because only disks that missed a takeover have it; see "
                  "larder-recovery(7), 'A machine returns'",
                  buf_text(&name));
 }

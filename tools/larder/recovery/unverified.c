@@ -2,6 +2,7 @@
 #include "tools/larder/recovery/unverified.h"
 
 #include <string.h>
+#include <sys/param.h>
 
 #include "tools/larder/api/info.h"
 #include "tools/larder/recovery/inventory.h"
@@ -88,6 +89,27 @@ static void drop_tombstones(const struct inventory *inventory, struct scan_list 
     list->count = kept;
 }
 
+/* Returns true if the earlier index has deleted the key, or has a version that still has a file.
+ * A version without files shows nothing, because a later write has replaced it. */
+static bool index_has_evidence(const struct record *known, const struct scan_list *files)
+{
+    if (!info_is_visible(known))
+        return known && known->has_tombstone;
+
+    for (size_t i = 0; i < files->count; i++)
+        if (has_version(&files->items[i], known->generation, known->md5))
+            return true;
+    return false;
+}
+
+static uint64_t highest_generation(const struct scan_list *files)
+{
+    uint64_t highest = 0;
+    for (size_t i = 0; i < files->count; i++)
+        highest = MAX(highest, files->items[i].generation);
+    return highest;
+}
+
 bool unverified_filter(const struct inventory *inventory, bool trusted_have_all,
                        const struct record *known, struct scan_group *group)
 {
@@ -97,12 +119,13 @@ bool unverified_filter(const struct inventory *inventory, bool trusted_have_all,
         doubtful += is_doubtful(inventory, &files->items[i]);
 
     drop_tombstones(inventory, &group->tombstones);
-    bool has_evidence = doubtful < files->count || group->tombstones.count ||
-                        (known && (info_is_visible(known) || known->has_tombstone));
+    bool has_evidence =
+        doubtful < files->count || group->tombstones.count || index_has_evidence(known, files);
     if (!doubtful || (!has_evidence && !trusted_have_all))
         return false;
 
     /* Only doubtful files are overwritten here, so confirm() still finds all the others. */
+    uint64_t newest = highest_generation(files);
     size_t kept = 0;
     for (size_t i = 0; i < files->count; i++) {
         struct scan_file *file = &files->items[i];
@@ -112,5 +135,8 @@ bool unverified_filter(const struct inventory *inventory, bool trusted_have_all,
 
     bool has_dropped = kept < files->count;
     files->count = kept;
-    return has_dropped && !(has_evidence && trusted_have_all);
+
+    /* A trusted volume may have missed the newest version, even if that was acknowledged. */
+    bool has_dropped_newest = highest_generation(files) < newest;
+    return has_dropped_newest || (has_dropped && !(has_evidence && trusted_have_all));
 }

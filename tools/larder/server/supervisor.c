@@ -160,7 +160,7 @@ static bool run_rebuild(struct supervisor *supervisor)
     int fd = openat(home->fd, REBUILD_SUMMARY_FILE, O_WRONLY | O_CREAT | O_EXCL | O_CLOEXEC, 0600);
 
     programs_rebuild(supervisor->machine, job);
-    if (supervisor->machine->options->allow_loss || files_exist(home, REBUILD_CONSENT_FILE))
+    if (files_exist(home, REBUILD_CONSENT_FILE))
         child_add(job, "--allow-loss");
 
     job->results = fd < 0 ? 0 : fd;
@@ -194,11 +194,10 @@ static bool rebuild_index(struct supervisor *supervisor)
     if (!index || index == earlier_index) {
         output_error(
             "the index could not be rebuilt, for the reason above. If a disk is not available, "
-            "start "
-            "the store's other machines, and start this machine again. If one of them cannot start "
-            "because its index is corrupt, rename its directory 'index' first. To give up a disk "
-            "of another machine, run 'larder rebuild --store %s --forget HOST:PORT'. If "
-            "that disk's volume server is running but cannot be read, stop that server too",
+            "start the store's other machines, and start this machine again. If one of them cannot "
+            "start because its index is corrupt, rename its directory 'index' first. To give up a "
+            "disk of another machine, run 'larder rebuild --store %s --forget HOST:PORT'. If that "
+            "disk's volume server is running but cannot be read, stop that server too",
             directories_home(machine)->path);
         return false;
     }
