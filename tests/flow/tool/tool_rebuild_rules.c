@@ -171,8 +171,8 @@ START_TEST(each_key_gets_its_best_files_and_a_loss_is_reported)
          .record = "live 5 A a1 a3 b2, corrupt a3, few, suspect"},
         {"a bare fragment is not taken for unsealed", .keys = {{.files = "5 A a1 b2, 5 a3"}},
          .record = "live 5 A a1 a3 b2, missing a3, few, suspect"},
-        {"bare fragments show the object's size", .keys = {{.files = "5 a1, 5 b2 size=4"}},
-         .meta = "I1 5 9 *", .status = EXIT_FAILED,
+        {"bare fragments show the object's size", "--allow-loss",
+         .keys = {{.files = "5 a1, 5 b2 size=4"}}, .meta = "I1 5 9 *", .status = EXIT_FAILED,
          .says = "lack the attribute with their manifest"},
         {"versions keep older masters out",
          .keys = {{"5v", .files = "5 A version a b"}, {"/z", .files = "5 A a"}},
@@ -306,7 +306,9 @@ END_TEST
 START_TEST(lost_headers_are_reported_and_a_possible_lock_becomes_a_hold)
 {
     static const struct row rows[] = {
-        {"a lost lock becomes a hold",
+        {"a loss of attributes must be accepted", .keys = {{.files = "5 a b"}},
+         .status = EXIT_FAILED, .says = "with --allow-loss", .is_refused = true},
+        {"a lost lock becomes a hold", "--allow-loss",
          .keys = {{"5v", .files = "5 version a b"},
                   {B_SETTINGS, .files = "7 a", .json = PLAIN},
                   {B_SETTINGS, .files = "8 a", .json = LOCKING}},
@@ -316,27 +318,28 @@ START_TEST(lost_headers_are_reported_and_a_possible_lock_becomes_a_hold)
          .keys = {{"5v", .files = "5 A version a compliance, 5 A version b expired"},
                   {B_SETTINGS, .files = "8 a", .json = LOCKING}},
          .meta = "*" HOLD, .status = EXIT_FAILED, .says = "different headers"},
-        {"unreadable settings may have object lock",
+        {"unreadable settings may have object lock", "--allow-loss",
          .keys = {{"5v", .files = "5 version a b"},
                   {B_SETTINGS, .files = "7 a", .json = PLAIN},
                   {B_SETTINGS, .files = "8 B a", .json = PLAIN}},
          .meta = "*" HOLD, .status = EXIT_FAILED},
-        {"each bucket has its own settings",
+        {"each bucket has its own settings", "--allow-loss",
          .keys = {{"5v", .files = "5 version a b"},
                   {"/a/k", .files = "5 version a"},
                   {"/admin/s3/c/a", .files = "7 a", .json = PLAIN}},
          .meta = "*" HOLD, .status = EXIT_FAILED,
          .entries = {{"!i/a/k", "I1 5 10 5 \n" LOST_TAGS}}},
-        {"a sidecar has the lock",
+        {"a sidecar has the lock", "--allow-loss",
          .keys = {{"5v", .files = "5 version a b"}, {"5s", .files = "7 A a"}},
          .meta = "I1 5 10 5 \n" LOST_TAGS, .status = EXIT_FAILED},
-        {"a null version has no lock", .keys = {{.files = "5 a b"}},
+        {"a null version has no lock", "--allow-loss", .keys = {{.files = "5 a b"}},
          .meta = "I1 5 10 1000 \n" LOST_TAGS, .status = EXIT_FAILED,
          .says = "no replica has intact attributes"},
         {"minikeyvalue's files never had headers", .keys = {{.files = "0 a b"}},
          .meta = "I1 0 10 1000 \n"},
-        {"corrupt headers are not minikeyvalue's", .keys = {{.files = "0 A a b bad_headers"}},
-         .status = EXIT_FAILED, .says = "metadata lost"},
+        {"corrupt headers are not minikeyvalue's", "--allow-loss",
+         .keys = {{.files = "0 A a b bad_headers"}}, .status = EXIT_FAILED,
+         .says = "metadata lost"},
         {"nginx never had headers", .keys = {{"/a", .files = "5 A a"}, {.files = "5 b"}},
          .responses = {{WEBDAV("b:1")}}, .meta = "I1 5 10 1000 \n"},
         {"markers and sidecars need no headers",
@@ -746,8 +749,10 @@ START_TEST(a_shard_gets_its_keys_if_all_others_are_current)
             (void)fake_copy("a:1", key, 0, 5, NULL, "");
         (void)fake_copy("a:1", B_SETTINGS, 0, 5, NULL, "");
 
+        /* These files are bare. */
         SCOPED_BUF arguments = BUF_INIT;
-        buf_addf(&arguments, "--db %s --join m:1 -t 1 %s", db, row->options ? row->options : "");
+        buf_addf(&arguments, "--db %s --join m:1 -t 1 --allow-loss %s", db,
+                 row->options ? row->options : "");
         run_row(row->name, rebuild_run, buf_text(&arguments), row->status, row->says);
         ck_assert_msg(announced_incarnation == (row->gets_keys ? future_incarnation + 1 : 0),
                       "%s: wrong heartbeat", row->name);
