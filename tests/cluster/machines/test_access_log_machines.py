@@ -113,10 +113,9 @@ class WhoDeleted(FailoverTest):
         wait_for("the pass is logged at the default level",
                  lambda: " info lifecycle " in follower.output() + third.output())
 
-        # The follower and the former leader have both logged the S3 deletion. The native deletion was
-        # redirected, so only the leader has logged it as done.
+        # The follower and the former leader have both logged each deletion.
         self.assertEqual(who_deleted("cat.jpg", machines), [by_the_client, by_the_client])
-        self.assertEqual(who_deleted("0", machines), [by_the_client])
+        self.assertEqual(who_deleted("0", machines), [by_the_client, by_the_client])
 
         # The traffic report names the dead master. This needs a wait, because a master that takes two
         # seconds to respond is also reported as missing.
