@@ -24,7 +24,6 @@
 #include "common/base/files/durable.h"
 #include "common/base/files/file_advice.h"
 #include "common/base/files/unexpanded.h"
-#include "common/base/options/abbreviations.h"
 #include "common/base/options/options_help.h"
 #include "common/base/options/options_trace.h"
 #include "common/base/quantity.h"
@@ -584,11 +583,10 @@ static bool read_config(const struct option_program *program, const char *path)
 /* --- The command line --- */
 
 /* `struct tables` holds the arguments for getopt, which are built from the option table. */
-enum { NAME_LENGTH = 40, ABBREVIATIONS_MAX = 32 };
+enum { NAME_LENGTH = 40 };
 struct tables {
-    struct option longs[2 * OPTIONS_MAX + ABBREVIATIONS_MAX + 4];
+    struct option longs[2 * OPTIONS_MAX + 4];
     char names[OPTIONS_MAX][NAME_LENGTH]; /* The "no-NAME" form of each flag. */
-    char abbreviations[ABBREVIATIONS_MAX][NAME_LENGTH];
     char letters[2 * OPTIONS_MAX + 1];
     bool given[OPTIONS_MAX]; /* Which options have appeared on the command line. */
 };
@@ -620,43 +618,6 @@ static void make_tables(const struct option_program *program, struct tables *tab
     *to++ = (struct option){"config", required_argument, NULL, CODE_CONFIG};
     *to++ = (struct option){"help", no_argument, NULL, CODE_HELP};
     *to++ = (struct option){"version", no_argument, NULL, CODE_VERSION};
-}
-
-/* Returns the entry for which `word` is a reserved abbreviation. Returns NULL if there is none, or
- * if an entry has exactly that name. */
-static const struct option *find_abbreviated(const struct option_program *program,
-                                             const struct option *longs, const char *word)
-{
-    const struct option *found = NULL;
-    for (; longs->name; longs++) {
-        if (strcmp(longs->name, word) == 0)
-            return NULL;
-        if (abbreviation_is_reserved(program->name, longs->name, word))
-            found = longs;
-    }
-    return found;
-}
-
-/* Gives an entry of its own to each reserved abbreviation on the command line, because getopt
- * prefers an exact match. The others get none, so that its error messages do not list them. */
-static void add_abbreviations(const struct option_program *program, struct tables *tables, int argc,
-                              char **argv)
-{
-    struct option *to = tables->longs;
-    while (to->name)
-        to++;
-
-    size_t count = 0;
-    for (int i = 1; i < argc && count < ABBREVIATIONS_MAX; i++) {
-        const char *name = argv[i] + strspn(argv[i], "-");
-        if (name == argv[i])
-            continue;
-        char *word = tables->abbreviations[count];
-        (void)snprintf(word, NAME_LENGTH, "%.*s", (int)strcspn(name, "="), name);
-        const struct option *option = find_abbreviated(program, tables->longs, word);
-        if (option)
-            to[count++] = (struct option){word, option->has_arg, NULL, option->val};
-    }
 }
 
 /* Returns the option for a result of getopt, which is one of the codes above or a letter. */
@@ -770,7 +731,6 @@ enum options_result options_parse(const struct option_program *program, int argc
 {
     struct tables tables = {0};
     make_tables(program, &tables);
-    add_abbreviations(program, &tables, argc, argv);
 
     memset(was_set, 0, sizeof was_set);
     enum options_result result = parse_arguments(program, &tables, argc, argv, true);

@@ -284,7 +284,7 @@ class OpenStore(ServerTest):
         self.assertRegex(self.run_in_top("ls", "-h", "--json").stdout, r'"size": ?1536')
 
     def test_h_alone_asks_for_help(self):
-        for command, option in ("ls", "-h"), ("ls", "--h"), ("du", "-h"):
+        for command, option in ("ls", "-h"), ("du", "-h"):
             assert_same_output(self, self.run_in_top(command, option), self.run_in_top(command, "--help"))
 
     def test_an_empty_listing_is_explained_on_a_terminal(self):

@@ -128,30 +128,6 @@ START_TEST(one_dash_two_dashes_and_letters)
 }
 END_TEST
 
-/* In the first release, --dir was the volume server's only option that began with a 'd'. */
-START_TEST(a_new_option_does_not_take_an_old_abbreviation)
-{
-    const struct option_spec more[] = {
-        {"direct", 0, OPTION_FLAG, &protect, 0, 0, NULL, NULL, "a newer option"},
-        {"dir", 0, OPTION_TEXT, &dir, 0, 0, NULL, "DIR", "an older option"}};
-    struct option_program newer = {.name = "larder-volume", .options = more, .count = 2};
-    char *argv[] = {"larder-volume", "--d", "/x", "-di=/y", "--dire", NULL};
-
-    /* The abbreviation still means --dir, and a longer one reaches the new option. */
-    ck_assert_int_eq(options_parse(&newer, 3, argv, &rest), OPTIONS_OK);
-    ck_assert_str_eq(dir, "/x");
-    ck_assert(!protect);
-    ck_assert_int_eq(options_parse(&newer, 5, argv, &rest), OPTIONS_OK);
-    ck_assert_str_eq(dir, "/y");
-    ck_assert(protect);
-
-    /* For a program without that history, the abbreviation is ambiguous. */
-    newer.name = "larder-test";
-    ck_assert_int_eq(options_parse(&newer, 3, argv, &rest), OPTIONS_BAD);
-    ck_assert_ptr_nonnull(strstr(printed(), "ambiguous"));
-}
-END_TEST
-
 START_TEST(a_stray_v_is_no_success)
 {
     struct option_program plain = {.name = "larder-test", .options = specs, .count = 1};
@@ -559,7 +535,6 @@ int main(void)
     tcase_add_checked_fixture(tcase, start, end);
     tcase_add_test(tcase, a_line_without_its_equals_sign_is_not_quoted);
     tcase_add_test(tcase, only_a_percentage_may_have_its_sign);
-    tcase_add_test(tcase, a_new_option_does_not_take_an_old_abbreviation);
     tcase_add_test(tcase, a_stray_v_is_no_success);
     tcase_add_test(tcase, a_comment_may_follow_a_flag);
     tcase_add_test(tcase, only_the_kind_decides_whether_a_value_is_split);
