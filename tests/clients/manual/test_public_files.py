@@ -96,9 +96,10 @@ class PublicFilesTest(SimulatedMachinesTest):
         self.assert_all_cases(start_store=machine + store, store_scheme="https")
 
     def test_nginx_serves_only_the_bucket_from_a_store_without_credentials(self):
-        """The package's default store has no TLS, and allows everything to a local client such as nginx."""
+        """A store on loopback without access keys has no TLS, and allows everything to nginx."""
         store = on("store1", """
             apt install larder_1.deb
+            echo 'listen = 127.0.0.1' >>/etc/larder/server.conf
             systemctl start larder-server""")
 
         self.assert_all_cases(start_store="boot 1\n" + store, store_scheme="http")
