@@ -334,3 +334,32 @@ class CopyJobUpgradeTest(BootedTest):
         store.larder("offsite", "restore", "photos/", "--yes")
 
         self.assertEqual(store.larder("get", "photos/early"), "early")
+
+
+class DefaultsUpgradeTest(BootedTest):
+    """The safer defaults of a new store change nothing in a store that an earlier `larder init` has made."""
+
+    EARLIER = "92c5e61c"  # This is a commit of release 1.7.0.
+
+    def test_the_upgrade_moves_no_secrets_and_closes_no_public_object(self):
+        self.shell(package_script(self.EARLIER, "safe/old"))
+        store = Container(self, "--network none --hostname store1")
+        curl = "curl -fsS --cacert /srv/a/security/ca.pem"
+        url = "https://localhost:9000/photos/cat"
+        list_secrets = "sha256sum /srv/a/security/{secret,ca-key.pem}; ls /srv/a /var/lib/larder"
+
+        # An ordinary access key publishes an object, which the new release would refuse.
+        store.shell(f"""
+            apt install -y {self.safe}/old/larder_*.deb
+            larder init --yes /srv/a
+            larder bucket photos --create
+            larder key add app --bucket photos | awk '/Secret key:/ {{print $3}}' >secret
+            echo cat | larder put photos/cat -
+            {curl} -u app:$(cat secret) -X PUT -H 'x-amz-acl: public-read' '{url}?acl'""")
+        secrets_before = store.shell(list_secrets)
+
+        self.assertIn("1 upgraded", store.shell("echo | apt install -y ~/larder_*.deb"))
+
+        self.assertEqual(store.shell(list_secrets), secrets_before)
+        self.assertEqual(store.shell(f"{curl} {url}"), "cat\n")
+        self.assertIn("ACL of an object", store.larder("bucket", "photos"))
