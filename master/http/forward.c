@@ -96,7 +96,8 @@ static bool response_received(void *arg, const char *data, size_t len)
     return buf_ok(&forward->response) && forward->response.len < RESPONSE_MAX;
 }
 
-void forward_give_up(struct forward *forward, const char *what, const char *advice)
+static void fail_at_destination(struct forward *forward, enum status st, const char *what,
+                                const char *advice)
 {
     char why[HEALTH_TEXT];
     if (forward->shard)
@@ -104,14 +105,21 @@ void forward_give_up(struct forward *forward, const char *what, const char *advi
                        what, advice);
     else
         (void)snprintf(why, sizeof why, "the leader (%s) %s; %s", forward->address, what, advice);
-    fail(forward, ST_NOT_LEADER, why);
+    fail(forward, st, why);
+}
+
+void forward_give_up(struct forward *forward, const char *what, const char *advice)
+{
+    fail_at_destination(forward, ST_NOT_LEADER, what, advice);
 }
 
 void forward_lost(struct forward *forward, const char *what)
 {
     enum http_method method = http_request_method(forward->req);
-    bool is_read = method == HTTP_GET || method == HTTP_HEAD;
-    forward_give_up(forward, what, is_read ? "try again" : status_text(ST_OUTCOME_UNKNOWN));
+    if (method == HTTP_GET || method == HTTP_HEAD)
+        forward_give_up(forward, what, "try again");
+    else
+        fail_at_destination(forward, ST_OUTCOME_UNKNOWN, what, status_text(ST_OUTCOME_UNKNOWN));
 }
 
 /* Ends the forwarding, unless the request certainly did not arrive and can still be repeated. In

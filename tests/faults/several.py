@@ -17,6 +17,7 @@ class SeveralClient(Client):
     """Each request begins at a master by chance, and follows it to the writer and to volumes."""
 
     entry = None  # If this is set, every request begins at this master.
+    outcome = None  # This is "unknown" if the last response has left open whether the change was made.
 
     def __init__(self, store, name, timeout=20):
         super().__init__(store, name, timeout)
@@ -29,6 +30,7 @@ class SeveralClient(Client):
             status, headers, data = self._once(method, host, path, body)
             if host not in volumes and status == 302:
                 self.digest = headers["Content-Md5"]
+            self.outcome = headers["Larder-Outcome"]
             if status not in (302, 307):
                 return status, data, host not in volumes
             host, _, path = headers["Location"].partition("//")[2].partition("/")

@@ -60,6 +60,18 @@ class Follower(MastersTest):
         # A change gets 409 while the upload has the key's lock.
         wait_for("the upload has ended", lambda: self.store.put(key, "x", If_None_Match="*").status == 412)
 
+    def test_the_outcome_is_unknown_if_the_leader_dies_during_an_upload(self):
+        leader = self.store.writer()
+
+        with Raw(self.follower.port, timeout=600) as connection:
+            connection.send(b"PUT /k HTTP/1.1\r\nHost: a\r\nContent-Length: 9\r\n\r\nnew")
+            wait_for("the leader has begun the upload", lambda: self.store.record("/k").get("garbage"))
+            leader.kill()
+            connection.send(b"object")
+            response = connection.answer("PUT")
+
+        self.assertEqual(self.expect(response, 503).headers["larder-outcome"], "unknown")
+
     def test_the_refusal_of_a_large_upload_reaches_the_client(self):
         content = os.urandom(16 * MIB)
 

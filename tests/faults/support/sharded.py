@@ -81,7 +81,7 @@ class ShardedClient(SeveralClient):
         """A change that was refused because of its shard counts as not sent. If its result counted as
         unknown, a DELETE would excuse a key that a move has lost."""
         answer = super().request(method, path, body)
-        if answer[0] == 503 and method != "GET" and b"shard" in answer[1]:
+        if answer[0] == 503 and method != "GET" and b"shard" in answer[1] and self.outcome != "unknown":
             raise NotSent(answer[1])
         return answer
 
