@@ -351,7 +351,7 @@ class DefaultsUpgradeTest(BootedTest):
         # An ordinary access key publishes an object, which the new release would refuse.
         store.shell(f"""
             apt install -y {self.safe}/old/larder_*.deb
-            larder init /srv/a
+            larder init --allow-shared /srv/a
             larder bucket photos --create
             larder key add app --bucket photos | awk '/Secret key:/ {{print $3}}' >secret
             echo cat | larder put photos/cat -
