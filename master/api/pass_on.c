@@ -21,6 +21,8 @@
 #include "master/objects/shard_client.h"
 #include "master/shards/route.h"
 
+enum { HANDOVER_MS = 3000 }; /* See forward_endpoint.handover_ms. */
+
 /* --- Deciding --- */
 
 enum passing pass_on_decide(const struct passing_facts *facts)
@@ -51,6 +53,16 @@ static bool can_speak_for_client(const struct config *config, const struct http_
     return !config->credentials || (secret_is_set() && client_address(req));
 }
 
+/* A program that has the cluster secret sends its whole body again after a redirect, and then stays
+ * with the right master. With --relay, it may be unable to reach that master. */
+static bool asks_for_redirect(const struct config *config, const struct http_request *req)
+{
+    if (http_request_has(req, REDIRECT_PARAMETER))
+        return true;
+    return !config->relay && http_request_body_length(req) >= 0 &&
+           secret_has_signed(http_request_head(req));
+}
+
 static unsigned hops_of(const struct http_request *req)
 {
     const char *text = http_request_header(req, HEADER_FORWARDED);
@@ -65,7 +77,7 @@ static enum passing decide(const struct worker *worker, const struct http_reques
     return pass_on_decide(&(struct passing_facts){
         .changes_key = changes_key(http_request_head(req)),
         .has_body = http_request_has_body(req),
-        .asks_for_redirect = http_request_has(req, REDIRECT_PARAMETER),
+        .asks_for_redirect = asks_for_redirect(worker->master->config, req),
         .can_speak_for_client = can_speak_for_client(worker->master->config, req),
         .hops = hops_of(req)});
 }
@@ -165,8 +177,11 @@ static void failed(void *arg, enum status st, const char *why)
 static void start_forward(struct worker *worker, struct http_request *req, unsigned shard,
                           const char *address)
 {
-    static const struct forward_endpoint endpoint = {
-        .describe = describe_forward, .responded = responded, .failed = failed, .no_signing = true};
+    static const struct forward_endpoint endpoint = {.describe = describe_forward,
+                                                     .responded = responded,
+                                                     .failed = failed,
+                                                     .no_signing = true,
+                                                     .handover_ms = HANDOVER_MS};
     struct forward *forward = malloc(sizeof *forward);
     if (!forward) {
         http_reply_status(req, ST_NO_MEMORY, NULL);

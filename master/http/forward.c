@@ -237,13 +237,17 @@ static void send_again(struct forward *forward)
 static void check_destination(void *arg)
 {
     struct forward *forward = arg;
-    if (!forward->call)
+    if (!forward->call) {
         send_again(forward);
-    else if (!is_lost(forward))
+    } else if (!is_lost(forward)) {
         loop_timer_set(forward->watch, WATCH_MS);
-    else
+    } else if (!forward->shard && forward->replaced_ms < forward->endpoint->handover_ms) {
+        forward->replaced_ms += WATCH_MS;
+        loop_timer_set(forward->watch, WATCH_MS);
+    } else {
         forward_lost(forward,
                      forward->shard ? "did not respond" : "was replaced before it responded");
+    }
 }
 
 void forward_start_eager(struct forward *forward)

@@ -31,6 +31,8 @@ struct forward_endpoint {
     /* `why` may be NULL. */
     void (*failed)(void *arg, enum status st, const char *why);
     bool no_signing; /* The request is not signed with the cluster secret. */
+    /* How long a replaced leader may still respond, because it passes the request on. */
+    unsigned handover_ms;
 };
 
 /* The caller owns this struct, and starts with all members zero. */
@@ -55,6 +57,7 @@ struct forward {
     size_t sent;   /* The number of bytes of `piece` that have been sent. */
     bool supplied; /* Part of the body has been given to a call, and cannot be sent again. */
     uint64_t retry_until_ms;
+    unsigned replaced_ms; /* How long the leader has been known to be replaced. */
 };
 
 /* Sets forward->address to the leader, which may be this master. Returns false if there is none. */

@@ -608,6 +608,10 @@ class SeveralMastersTest(MastersTest):
             self.assertEqual(redirect_status, 307)
             self.expect(fetch("DELETE", redirect_headers["location"]), 403)
 
+        # A program that has the cluster secret gets a redirect without asking.
+        with mock.patch.dict(SIGNERS, {follower.port: SECRET.sign}):
+            self.expect(cluster.put_at(follower, "/app/c", "value", follow=False), 307)
+
         # A client without credentials gets no redirect.
         self.expect(cluster.put_at(follower, "/app/c", "value", follow=False), 401)
 
