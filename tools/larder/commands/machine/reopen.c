@@ -2,6 +2,7 @@
  * password changes. */
 #include "tools/larder/commands/machine/reopen.h"
 
+#include <errno.h>
 #include <fcntl.h>
 #include <stdio.h>
 #include <string.h>
@@ -10,7 +11,6 @@
 #include "common/access/accounts/revision_line.h"
 #include "common/base/loop.h"
 #include "common/base/text.h"
-#include "tools/larder/server/disks/inspection.h"
 #include "tools/larder/server/files.h"
 #include "tools/larder/server/joining/stored_token.h"
 #include "tools/larder/server/security/mirror.h"
@@ -168,9 +168,12 @@ static bool restore_directory(const struct job *job, const struct reopening *reo
     if (!files_create_directory(members->secrets_at))
         return false;
 
-    struct disk dir = {.fd = inspection_open(members->secrets_at)};
-    if (dir.fd < 0)
+    struct disk dir = {.fd = open(members->secrets_at, O_RDONLY | O_DIRECTORY | O_CLOEXEC)};
+    if (dir.fd < 0) {
+        files_report_directory("cannot open the directory", members->secrets_at, errno);
         return false;
+    }
+
     memcpy(dir.path, members->secrets_at, sizeof dir.path);
     bool ok = write_secrets(&dir, &reopening->copy);
     (void)close(dir.fd);

@@ -93,8 +93,8 @@ static bool delete_in(const struct machine *machine, const char *dir, const char
     for (size_t i = 0; i < sizeof files / sizeof *files; i++) {
         (void)snprintf(path, sizeof path, "%s/%s/%s", dir, folder, files[i].name);
         if (files[i].is_revoked && files[i].remove(path) && errno != ENOENT) {
-            output_error("cannot delete %s, which has a revoked secret: %s. If that disk has "
-                         "failed, name it in --without",
+            output_error("cannot delete %s, which has a revoked secret: %s. If a data disk has "
+                         "failed, name it in 'larder server --without'",
                          path, strerror(errno));
             return false;
         }
